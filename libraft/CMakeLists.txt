@@ -8,7 +8,6 @@ endif()
 # From the inside out; a module links only modules above it in this list.
 add_subdirectory(base)
 add_subdirectory(core)
-add_subdirectory(founding)
 add_subdirectory(membership)
 add_subdirectory(socket)
 add_subdirectory(disk)
@@ -19,11 +18,12 @@ add_subdirectory(log)
 add_subdirectory(net)
 add_subdirectory(replica)
 add_subdirectory(cluster)
+add_subdirectory(lifecycle)
 add_subdirectory(node)
 
 kvd_compile_together(raft_socket raft_net)
 kvd_compile_together(raft_membership raft_log)
-kvd_compile_together(raft_founding raft_directory raft_legacy raft_repair raft_cluster)
+kvd_compile_together(raft_directory raft_legacy raft_repair raft_cluster raft_lifecycle)
 kvd_compile_together(raft_replica raft_node)
 
 kvd_library(raft

@@ -13,8 +13,8 @@
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/system_error.h"
-#include "libraft/base/units.h"
 #include "libraft/base/text_record.h"
+#include "libraft/base/units.h"
 
 namespace kv {
 namespace {

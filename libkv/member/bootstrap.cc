@@ -6,7 +6,7 @@
 #include "libkv/directory/member_files.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
-#include "libraft/cluster/first_start.h"
+#include "libraft/lifecycle/bootstrap.h"
 
 namespace kv::member {
 namespace {

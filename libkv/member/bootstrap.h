@@ -1,9 +1,9 @@
 // Whether a member without data may help to create a cluster.
 //
 // An empty data directory is that of a new member, or that of one whose disk is lost or not mounted. The
-// members tell these apart by asking each other (libraft/founding/founding.h). That fails if nobody who has
-// data is asked, and the result would be an empty store in place of the real one. So a member only waits for
-// a cluster that exists:
+// members tell these apart by asking each other (libraft/lifecycle/bootstrap_protocol.h). That fails if
+// nobody who has data is asked, and the result would be an empty store in place of the real one. So a member
+// only waits for a cluster that exists:
 //   - if its directory shows that a member has run there;
 //   - if it lists only itself, although a cluster may have grown from it, unless it is told that this is the
 //     first start. kubeadm never says so, and Config::follows_etcd therefore counts as that.

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "libkv/member/cluster_config.h"
+#include "libraft/base/format.h"
+#include "libraft/base/text_record.h"
 #include "libraft/base/units.h"
 #include "libraft/base/url_spelling.h"
-#include "libraft/cluster/founding_file.h"
-#include "libraft/base/text_record.h"
 #include "libraft/directory/file_system.h"
-#include "libraft/base/format.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 
 namespace kv::member {
 namespace {
@@ -55,7 +55,8 @@ raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& dire
   const raft::TextRecord record(*text);
   LastStart start{.name = std::string(record.first("name").rest(1)),
                   .peer_urls = {.urls = record.first("peer-urls").list(1)}};
-  for (const raft::RecordLine& line : record.all("replaces")) start.peer_urls.replaces.push_back(line.list(1));
+  for (const raft::RecordLine& line : record.all("replaces"))
+    start.peer_urls.replaces.push_back(line.list(1));
   const auto checked = record.check(encode_last_start(start), path);
   if (checked) return std::optional(std::move(start));
   // Without the file, the table of members tells whose the directory is. The start then writes it again.
@@ -114,8 +115,8 @@ raft::Result<void> check_join_token(const Config& config, const Identity& identi
   const auto& token = config.join_token;
   if (!token) return {};
   const DataDirectory directory = config.directory();
-  ASSIGN_OR_RETURN(const auto founding, read_founding_file(MemberFiles(directory)));
-  const bool replaces = founding && founding->state.self.member.value() == token->member;
+  ASSIGN_OR_RETURN(const auto file, read_bootstrap_file(MemberFiles(directory)));
+  const bool replaces = file && file->state.self.member.value() == token->member;
   // A recovery changes the ID of the cluster, and keeps that of the member.
   const bool cluster_fits =
       token->cluster == identity.cluster || directory.files().has_file(directory.last_recovery_file());

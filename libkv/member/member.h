@@ -24,7 +24,7 @@ class KV_EXPORT Member {
  public:
   /// Starts a member. It serves clients once the cluster knows its name and addresses, or after a few
   /// seconds, but never without a state (KvServer::has_state); tick() checks this. The first start of an
-  /// initial member waits until the cluster has been founded, or `stop` is requested (kCancelled). Other
+  /// initial member waits until the cluster has been bootstrapped, or `stop` is requested (kCancelled). Other
   /// errors: kInvalidArgument (`config`), kMismatch (the data belongs to another member), kUnavailable (a
   /// port is in use), kLimit (too few open files, with Config::uses_etcd_defaults), and those of the disk.
   static raft::Result<std::unique_ptr<Member>> start(Config config, raft::LogSink log = {},

@@ -12,16 +12,16 @@
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
-#include "libraft/cluster/first_start.h"
 #include "libraft/core/describe.h"
 #include "libraft/directory/file_system.h"
 #include "libraft/disk/member_env.h"
+#include "libraft/lifecycle/bootstrap.h"
 
 namespace kv::member {
 namespace {
 
 using move::MoveFiles;
-using raft::FoundingFile;
+using raft::BootstrapFile;
 
 /// How often the files of a running etcd are read before an error counts.
 constexpr int kLiveReadsMax = 5;
@@ -52,7 +52,7 @@ raft::Result<std::vector<std::string>> urls_after_move(const move::EtcdMember& e
 }
 
 /// Returns the initial members of the new cluster, and this one among them.
-raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config& config) {
+raft::Result<BootstrapFile> members_of(const move::EtcdMember& etcd, const Config& config) {
   if (!etcd.voters.contains(etcd.id)) {
     return raft::fail(raft::ErrorCode::kMismatch, config.data_dir,
                       "belongs to a learner or a removed member of etcd; move the voters, and then add this "
@@ -62,7 +62,7 @@ raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config
   RETURN_IF_ERROR(check_not_forced(config, etcd.voters.size()));
   auto voters = etcd.voters;
   ASSIGN_OR_RETURN(voters[etcd.id].urls, urls_after_move(etcd, config));
-  FoundingFile file;
+  BootstrapFile file;
   for (const auto& [id, peer] : voters) {
     file.members.push_back(
         {.id = raft::NodeId(member_id(peer.urls, kMovedToken)), .peer_urls = raft::sorted(peer.urls)});
@@ -96,10 +96,10 @@ raft::Result<DataCheck> check_running_member(const Config& config, const MoveFil
 
 /// What etcdutl has restored is older than what clients have seen, so its revision jumps as after any
 /// restore. The cluster starts from the state of one member, so the members need not agree on it.
-raft::Result<move::Converted> convert_state(const move::EtcdMember& etcd, const FoundingFile& founding,
+raft::Result<move::Converted> convert_state(const move::EtcdMember& etcd, const BootstrapFile& file,
                                             const MoveFiles& files) {
   const auto env = raft::make_member_env({files.directory.top()});
-  ASSIGN_OR_RETURN(move::Converted converted, move::convert(etcd, founding.members, *env, files.converted()));
+  ASSIGN_OR_RETURN(move::Converted converted, move::convert(etcd, file.members, *env, files.converted()));
   if (has_run(etcd) || converted.ends_with_bump) return converted;
   converted.revision += increase_for_restore(converted.revision, raft::wall_clock_now());
   RETURN_IF_ERROR(
@@ -112,10 +112,10 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   const DataDirectory& directory = files.directory;
   ASSIGN_OR_RETURN(const auto etcd_cannot_start, bbolt::open_database(files.etcd_states + "/db"));
   ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
-  ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));
+  ASSIGN_OR_RETURN(BootstrapFile file, members_of(etcd, config));
   RETURN_IF_ERROR(remove_converted(files));
   RETURN_IF_ERROR(raft::create_directories_durably(directory.home(), raft::Owner::kOfDirectory));
-  auto converted = convert_state(etcd, founding, files);
+  auto converted = convert_state(etcd, file, files);
   if (!converted) {
     RETURN_IF_ERROR(remove_converted(files));
     return converted;
@@ -126,22 +126,22 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
     RETURN_IF_ERROR(MemberFiles(directory).order_set_aside());
   RETURN_IF_ERROR(MemberFiles(directory).set_aside_if_ordered());
   RETURN_IF_ERROR(directory.files().remove(MemberFiles(directory).path(kFormerPeersFile)));
-  founding.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
-  RETURN_IF_ERROR(write_founding_file(MemberFiles(directory), founding));
+  file.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
+  RETURN_IF_ERROR(write_bootstrap_file(MemberFiles(directory), file));
   RETURN_IF_ERROR(directory.lock_out_etcd());
   return converted;
 }
 
-/// Returns the configuration with which the members of etcd found their cluster.
-raft::Result<Config> founding_config(Config config, const FoundingFile& founding) {
+/// Returns the configuration with which the members of etcd bootstrap their cluster.
+raft::Result<Config> bootstrap_config(Config config, const BootstrapFile& file) {
   config.joins = false;
   config.join_token.reset();
   config.initial_cluster_token = kMovedToken;
-  config.bootstrap_expect = founding.members.size() / 2 + 1;
+  config.bootstrap_expect = file.members.size() / 2 + 1;
   config.initial_cluster.clear();
-  for (const MemberInfo& member : founding.members) {
+  for (const MemberInfo& member : file.members) {
     config.initial_cluster[raft::describe(member.id)] = member.peer_urls;
-    if (member.id != founding.state.self.member) continue;
+    if (member.id != file.state.self.member) continue;
     config.name = raft::describe(member.id);
     config.initial_advertise_peer_urls.clear();
     for (const std::string& text : member.peer_urls) {
@@ -152,9 +152,9 @@ raft::Result<Config> founding_config(Config config, const FoundingFile& founding
   return config;
 }
 
-raft::Result<FoundingFile> read_founding_of_move(const DataDirectory& directory) {
-  ASSIGN_OR_RETURN(auto founding, read_founding_file(MemberFiles(directory)));
-  if (founding && founding->imported) return std::move(*founding);
+raft::Result<BootstrapFile> read_bootstrap_of_move(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(auto file, read_bootstrap_file(MemberFiles(directory)));
+  if (file && file->imported) return std::move(*file);
   return raft::fail(raft::ErrorCode::kCorruption, directory.founding_file(),
                     "is missing or damaged; go back to etcd with kvd move --back, and move again");
 }
@@ -204,20 +204,21 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
     RETURN_IF_ERROR(directory.lock_out_etcd());
     ASSIGN_OR_RETURN(waiting, move::lock_waiting(directory));
   }
-  ASSIGN_OR_RETURN(FoundingFile founding, read_founding_of_move(directory));
+  ASSIGN_OR_RETURN(BootstrapFile file, read_bootstrap_of_move(directory));
   if (!directory.files().has_file(directory.identity_file())) {
-    RETURN_IF_ERROR(check_not_forced(config, founding.members.size()));
-    ASSIGN_OR_RETURN(const Config of_etcd, founding_config(config, founding));
+    RETURN_IF_ERROR(check_not_forced(config, file.members.size()));
+    ASSIGN_OR_RETURN(const Config of_etcd, bootstrap_config(config, file));
     const raft::ClusterConfig cluster = make_cluster_config(of_etcd);
-    raft::FirstStart first_start(cluster, log, progress.waiting, founding.imported);
-    RETURN_IF_ERROR(first_start.run(stop));
-    ASSIGN_OR_RETURN(founding, read_founding_of_move(directory));
+    raft::Bootstrap bootstrap(cluster, log, progress.waiting, file.imported);
+    RETURN_IF_ERROR(bootstrap.run(stop));
+    ASSIGN_OR_RETURN(file, read_bootstrap_of_move(directory));
   }
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
-  const raft::Founders& founders = founding.state.founders;
-  const bool is_newest = founding.imported && identity.member == founding.state.self.member.value() &&
-                         std::ranges::find_first_of(founders, founding.imported->newer) == founders.end();
-  RETURN_IF_ERROR(is_newest ? adopt_state(files, founding.imported->converted) : remove_converted(files));
+  const raft::Bootstrappers& bootstrappers = file.state.bootstrappers;
+  const bool is_newest =
+      file.imported && identity.member == file.state.self.member.value() &&
+      std::ranges::find_first_of(bootstrappers, file.imported->newer) == bootstrappers.end();
+  RETURN_IF_ERROR(is_newest ? adopt_state(files, file.imported->converted) : remove_converted(files));
   RETURN_IF_ERROR(MemberFiles(directory).write(kKeepsHistoryFile, ""));
   log_event(log, raft::LogLevel::kInfo, "moved-from-etcd",
             {{"msg", is_newest ? "the cluster starts from the data of this member"

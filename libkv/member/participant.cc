@@ -91,7 +91,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   cluster.directory = std::make_shared<MemberFiles>(directory_);  // hold() then covers directory_ too
   if (const auto objection = judge_bootstrap(config_)) cluster.objection_to_bootstrap = objection->text;
   RETURN_IF_ERROR(begin_start(std::move(cluster)));
-  if (!raft::FirstStart::is_due(cluster_config()) && !directory_.is_in_use())
+  if (!raft::Bootstrap::is_due(cluster_config()) && !directory_.is_in_use())
     progress_.step("contacting the other members of the cluster");
   return finish_start(stop);
 }
@@ -120,7 +120,7 @@ raft::Result<void> Participant::on_identified() {
   const raft::MemberDirectory& files = *cluster_config().directory;
   bool creates_store = list().is_initial_member && !directory_.is_in_use() && !directory_.has_log();
   if (const auto restore = read_restore_record(MemberFiles(directory_)).value_or(std::nullopt);
-      restore && restore->is_founded && restore->cluster() == list().cluster) {
+      restore && restore->is_complete && restore->cluster() == list().cluster) {
     restore_response_ = encode_restore_response(*restore);
     creates_store = files.has(kRestoredFile);
   }
@@ -176,9 +176,9 @@ raft::Result<void> Participant::update_last_start(bool is_new) {
     RETURN_IF_ERROR(member::check_owner(self->name, known, config_));
   last_start_ = make_last_start(last, config_, known);
   // A single member that was restored takes the URLs of its first start, so that others can join it there.
-  const bool is_restored_alone = !is_new && !last && self != nullptr && self->name.empty() &&
-                                 members.size() == 1 &&
-                                 (!has_founders() || (are_default_urls(known) && !list().is_initial_member));
+  const bool is_restored_alone =
+      !is_new && !last && self != nullptr && self->name.empty() && members.size() == 1 &&
+      (!knows_bootstrappers() || (are_default_urls(known) && !list().is_initial_member));
   if (is_restored_alone)
     last_start_ = make_last_start(LastStart{.peer_urls = {.urls = raft::sorted(known)}}, config_, known);
   if (last != last_start_) write_last_start_file();

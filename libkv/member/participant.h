@@ -17,7 +17,7 @@
 #include "libkv/member/member.h"
 #include "libkv/member/repair.h"
 #include "libkv/member/storage.h"
-#include "libraft/cluster/participant.h"
+#include "libraft/lifecycle/participant.h"
 
 namespace kv::member {
 

@@ -21,10 +21,10 @@
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/log/log_store.h"
 #include "libraft/membership/reconfiguration.h"
 

@@ -13,7 +13,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/member.h"
 #include "libkv/server/replica_server.h"
-#include "libraft/cluster/repairs.h"
+#include "libraft/lifecycle/repairs.h"
 
 namespace kv::member {
 

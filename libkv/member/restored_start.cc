@@ -18,13 +18,14 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/format.h"
+#include "libraft/base/text_record.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/cluster/peers.h"
-#include "libraft/base/text_record.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/lifecycle/bootstrap_file.h"
+#include "libraft/lifecycle/bootstrap_messages.h"
 #include "libraft/membership/reconfiguration.h"
-#include "libraft/base/format.h"
-#include "libraft/cluster/founding_file.h"
 
 namespace kv::member {
 namespace {
@@ -36,31 +37,34 @@ using raft::format_hex;
 /// The interval between requests to a member that is at its first start too, and to any other.
 constexpr std::chrono::milliseconds kDrawInterval{50};
 constexpr std::chrono::milliseconds kSearchInterval{500};
-/// How long a member that may have founded the cluster must be silent before the others go on without it.
-constexpr std::chrono::seconds kFounderSilenceMax{20};
+/// How long a member that may have bootstrapped the cluster must be silent before the others go on without
+/// it.
+constexpr std::chrono::seconds kBootstrapperSilenceMax{20};
 constexpr std::chrono::seconds kDrawLogInterval{10};
 
 raft::Result<RestoreRecord> decode_restore_record(std::string_view text) {
   const raft::TextRecord lines(text);
-  RestoreRecord record{.source = lines.first("source").hex(1),
-                       .owner = {.cluster = lines.first("cluster").hex(1), .member = lines.first("self").hex(1)},
-                       .members = {},
-                       .revision = static_cast<std::int64_t>(lines.first("revision").hex(1)),
-                       .keeps_cluster = lines.has_line("keeps cluster"),
-                       .keeps_revision = lines.has_line("keeps revision"),
-                       .nonce = lines.first("self").hex(2),
-                       .founders = {},
-                       .is_founded = lines.has_line("founded")};
-  raft::read_member_lines(lines, record.members, record.founders);
+  RestoreRecord record{
+      .source = lines.first("source").hex(1),
+      .owner = {.cluster = lines.first("cluster").hex(1), .member = lines.first("self").hex(1)},
+      .members = {},
+      .revision = static_cast<std::int64_t>(lines.first("revision").hex(1)),
+      .keeps_cluster = lines.has_line("keeps cluster"),
+      .keeps_revision = lines.has_line("keeps revision"),
+      .nonce = lines.first("self").hex(2),
+      .bootstrappers = {},
+      .is_complete = lines.has_line("founded")};
+  raft::read_member_lines(lines, record.members, record.bootstrappers);
   RETURN_IF_ERROR(lines.check(encode_restore_record(record), raft::kFoundingFile));
-  if (std::ranges::is_sorted(record.founders)) return record;
+  if (std::ranges::is_sorted(record.bootstrappers)) return record;
   return fail(ErrorCode::kMismatch, raft::kFoundingFile, "has a format that this version does not support");
 }
 
 /// Listens on the peer port and answers the other members, as long as it exists.
-class Draw {
+class RestoredBootstrap {
  public:
-  Draw(const Config& config, RestoreRecord record, raft::LogSink log, const StartProgress& progress)
+  RestoredBootstrap(const Config& config, RestoreRecord record, raft::LogSink log,
+                    const StartProgress& progress)
       : config_(make_cluster_config(config)),
         log_(std::move(log)),
         progress_(progress),
@@ -69,11 +73,12 @@ class Draw {
         record_(std::move(record)) {}
 
   raft::Result<void> open();
-  /// Returns the record once the cluster is founded and that is durable, or nothing if this member is late.
+  /// Returns the record once the cluster is bootstrapped and that is durable, or nothing if this member is
+  /// late.
   raft::Result<std::optional<RestoreRecord>> run(const std::stop_token& stop);
-  /// Goes on answering until the other founders know the result. The port is silent while the state is
+  /// Goes on answering until the other bootstrappers know the result. The port is silent while the state is
   /// opened.
-  void inform_founders();
+  void inform_others();
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -84,30 +89,30 @@ class Draw {
     std::size_t failures = 0;  // after each, its next URL is tried
     Clock::time_point ask_at;  // the maximum while a request is pending
     Clock::time_point heard_at;
-    bool is_drawing = false;   // according to its last response
-    bool asks_leader = false;  // the next request is for a list of members that the leader has confirmed
+    bool is_bootstrapping = false;  // according to its last response
+    bool asks_leader = false;       // the next request is for a list of members that the leader has confirmed
     std::string problem;
   };
 
-  void begin_founding(raft::Founders ready_for);
+  void begin_protocol(raft::Bootstrappers ready_for);
   raft::Result<void> store();
   void ask_peers();
   std::string on_response(Peer& peer, std::string_view bytes, bool has_asked_leader);
   std::string on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader);
   std::string respond(std::string_view request);
   [[nodiscard]] bool is_listed(const Peer& peer) const {
-    return std::ranges::count(record_.founders, peer.id, &raft::Founder::member) != 0;
+    return std::ranges::count(record_.bootstrappers, peer.id, &raft::Bootstrapper::member) != 0;
   }
   [[nodiscard]] std::string waits_for() const;
 
   const raft::ClusterConfig config_;
   const raft::LogSink log_;
   const StartProgress& progress_;
-  const raft::Founder self_;
+  const raft::Bootstrapper self_;
   const std::vector<MemberInfo> members_;
   const std::uint64_t join_nonce_ = config_.random();
-  std::optional<raft::Founding> founding_;
-  std::map<raft::Founder, std::int64_t> proposals_;  // of a founder that was faster: the result
+  std::optional<raft::BootstrapProtocol> protocol_;
+  std::map<raft::Bootstrapper, std::int64_t> proposals_;  // of a bootstrapper that was faster: the result
   bool is_late_ = false;
   std::list<Peer> peers_;  // requests refer to them
 
@@ -118,35 +123,35 @@ class Draw {
   std::unique_ptr<raft::PeerTransport> transport_;  // last, because its thread uses the other members
 };
 
-raft::Result<void> Draw::open() {
+raft::Result<void> RestoredBootstrap::open() {
   for (const MemberInfo& member : members_) {
     if (member.id == self_.member) continue;
     ASSIGN_OR_RETURN(auto urls, raft::urls_to_dial(config_, member.peer_urls));
     if (!urls.empty())
       peers_.push_back({.id = member.id, .urls = std::move(urls), .heard_at = config_.now()});
   }
-  begin_founding(record_.founders);
+  begin_protocol(record_.bootstrappers);
   if (members_.size() == 1) return {};
   ASSIGN_OR_RETURN(auto options, raft::transport_options(config_, {.self = self_.member}, log_));
   options.member_list = [this](std::string_view request) { return respond(request); };
-  options.verify_peer_hosts = false;  // as in raft::FirstStart: only responses are believed
+  options.verify_peer_hosts = false;  // as in raft::Bootstrap: only responses are believed
   ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
   ASSIGN_OR_RETURN(transport_, raft::bind_peer_port(config_, std::move(options)));
-  // With another nonce after a crash, this member would not be found among the founders.
+  // With another nonce after a crash, this member would not be found among the bootstrappers.
   RETURN_IF_ERROR(store());
   return transport_->start([](raft::NodeId, const std::vector<raft::Message>&) {});
 }
 
-void Draw::begin_founding(raft::Founders ready_for) {
+void RestoredBootstrap::begin_protocol(raft::Bootstrappers ready_for) {
   std::vector<raft::NodeId> ids(members_.size());
   std::ranges::transform(members_, ids.begin(), &MemberInfo::id);
-  founding_.emplace(ids, raft::FoundingState{.self = self_, .founders = std::move(ready_for)});
+  protocol_.emplace(ids, raft::BootstrapState{.self = self_, .bootstrappers = std::move(ready_for)});
 }
 
-raft::Result<std::optional<RestoreRecord>> Draw::run(const std::stop_token& stop) {
+raft::Result<std::optional<RestoreRecord>> RestoredBootstrap::run(const std::stop_token& stop) {
   const auto all_are_due = config_.now() + scaled(config_, config_.wait_for_all);
   auto log_at = all_are_due;
-  while (!founding_->cluster()) {
+  while (!protocol_->cluster()) {
     if (is_late_) return std::nullopt;
     const std::string text = raft::printable(waits_for());  // has text from other members
     if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, text);
@@ -157,28 +162,29 @@ raft::Result<std::optional<RestoreRecord>> Draw::run(const std::stop_token& stop
       log_at = now + kDrawLogInterval;
     }
     const auto is_gone = [&](const Peer& peer) {
-      return is_listed(peer) && !peer.is_drawing && now - peer.heard_at > kFounderSilenceMax;
+      return is_listed(peer) && !peer.is_bootstrapping && now - peer.heard_at > kBootstrapperSilenceMax;
     };
-    // With a chosen ID, a founder that returns would be accepted, although it has drawn another revision.
+    // With a chosen ID, a bootstrapper that returns would be accepted, although it has drawn another
+    // revision.
     const bool may_give_up = !record_.keeps_cluster || record_.keeps_revision;
-    if (may_give_up && std::ranges::any_of(peers_, is_gone)) begin_founding({});
-    if (now >= all_are_due) founding_->accept((members_.size() / 2) + 1);
-    if (founding_->state().founders != record_.founders) RETURN_IF_ERROR(store());
-    if (!founding_->cluster()) ask_peers();
+    if (may_give_up && std::ranges::any_of(peers_, is_gone)) begin_protocol({});
+    if (now >= all_are_due) protocol_->accept((members_.size() / 2) + 1);
+    if (protocol_->state().bootstrappers != record_.bootstrappers) RETURN_IF_ERROR(store());
+    if (!protocol_->cluster()) ask_peers();
   }
-  if (!record_.is_founded) RETURN_IF_ERROR(store());
+  if (!record_.is_complete) RETURN_IF_ERROR(store());
   return record_;
 }
 
-/// Makes the state of the founding durable, and only then tells the other members.
-raft::Result<void> Draw::store() {
+/// Makes the state of the bootstrap durable, and only then tells the other members.
+raft::Result<void> RestoredBootstrap::store() {
   RestoreRecord next = record_;
-  next.founders = founding_->state().founders;
-  next.is_founded = founding_->cluster().has_value();
-  if (next.is_founded) {
-    RAFT_CHECK(std::ranges::count(next.founders, self_) == 1);
-    for (const raft::Founder& founder : next.founders)
-      next.revision = std::max(next.revision, proposals_[founder]);
+  next.bootstrappers = protocol_->state().bootstrappers;
+  next.is_complete = protocol_->cluster().has_value();
+  if (next.is_complete) {
+    RAFT_CHECK(std::ranges::count(next.bootstrappers, self_) == 1);
+    for (const raft::Bootstrapper& bootstrapper : next.bootstrappers)
+      next.revision = std::max(next.revision, proposals_[bootstrapper]);
   }
   RETURN_IF_ERROR(config_.directory->write(raft::kFoundingFile, encode_restore_record(next)));
   const std::lock_guard lock(mutex_);
@@ -186,24 +192,24 @@ raft::Result<void> Draw::store() {
   return {};
 }
 
-void Draw::inform_founders() {
+void RestoredBootstrap::inform_others() {
   const auto until = config_.now() + scaled(config_, config_.wait_for_all);
-  const auto is_waiting = [this](const Peer& peer) { return is_listed(peer) && peer.is_drawing; };
+  const auto is_waiting = [this](const Peer& peer) { return is_listed(peer) && peer.is_bootstrapping; };
   while (config_.now() < until && std::ranges::any_of(peers_, is_waiting)) ask_peers();
 }
 
-/// One request to each member at a time, as raft::Founding requires.
-void Draw::ask_peers() {
+/// One request to each member at a time, as raft::BootstrapProtocol requires.
+void RestoredBootstrap::ask_peers() {
   for (Peer& peer : peers_) {
     if (peer.ask_at > config_.now()) continue;
     peer.ask_at = Clock::time_point::max();
     const auto done = [this, &peer](const raft::Result<std::string>& bytes) {
       const bool has_asked_leader = std::exchange(peer.asks_leader, false);
-      peer.is_drawing = false;
+      peer.is_bootstrapping = false;
       peer.problem = bytes ? on_response(peer, *bytes, has_asked_leader) : bytes.error().what;
-      if (!peer.is_drawing) founding_->on_silence(peer.id);
+      if (!peer.is_bootstrapping) protocol_->on_silence(peer.id);
       if (!bytes) ++peer.failures;
-      peer.ask_at = config_.now() + (peer.is_drawing ? kDrawInterval : kSearchInterval);
+      peer.ask_at = config_.now() + (peer.is_bootstrapping ? kDrawInterval : kSearchInterval);
     };
     client_->request_url(
         peer.urls[peer.failures % peer.urls.size()],
@@ -213,28 +219,28 @@ void Draw::ask_peers() {
   client_->run_until(config_.now() + kDrawInterval);
 }
 
-/// Returns why the member does not help to found the cluster, or an empty string.
-std::string Draw::on_response(Peer& peer, std::string_view bytes, bool has_asked_leader) {
+/// Returns why the member does not help to bootstrap the cluster, or an empty string.
+std::string RestoredBootstrap::on_response(Peer& peer, std::string_view bytes, bool has_asked_leader) {
   std::optional<RestoreRecord> other;
   if (bytes.starts_with(kRestoreRequest)) {
     raft::ByteReader reader(bytes.substr(kRestoreRequest.size()));
     if (auto decoded = decode_restore_record(reader.bytes())) other = std::move(*decoded);
     bytes = reader.rest();
   }
-  if (other && !other->is_founded) {
+  if (other && !other->is_complete) {
     if (other->source != record_.source) return "it was restored from another backup, or with other options";
     if (other->owner.member != peer.id.value()) return "another member responds at this address";
-    peer.is_drawing = true;
+    peer.is_bootstrapping = true;
     peer.heard_at = config_.now();
     proposals_[{peer.id, other->nonce}] = other->revision;
-    founding_->on_report(peer.id, {.sender = {peer.id, other->nonce}, .founders = other->founders});
+    protocol_->on_report(peer.id, {.sender = {peer.id, other->nonce}, .bootstrappers = other->bootstrappers});
     return "";
   }
-  if (founding_->cluster()) return "";
-  if (other && std::ranges::count(other->founders, self_) != 0) {
+  if (protocol_->cluster()) return "";
+  if (other && std::ranges::count(other->bootstrappers, self_) != 0) {
     proposals_[{raft::NodeId(other->owner.member), other->nonce}] = other->revision;
-    founding_->on_report(peer.id,
-                         {.cluster = raft::founded_cluster(other->founders), .founders = other->founders});
+    protocol_->on_report(peer.id, {.cluster = raft::cluster_id_of(other->bootstrappers),
+                                   .bootstrappers = other->bootstrappers});
     return "";
   }
   const auto list = raft::decode_member_list(config_.codec, bytes);
@@ -242,7 +248,7 @@ std::string Draw::on_response(Peer& peer, std::string_view bytes, bool has_asked
 }
 
 /// The two kinds of requests alternate, because that member may be restored again meanwhile.
-std::string Draw::on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader) {
+std::string RestoredBootstrap::on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader) {
   const std::string text = "it belongs to cluster " + format_hex(list.cluster);
   const MemberInfo* const self = raft::find_member(list.members, self_.member);
   if (self == nullptr || !self->name.empty()) {
@@ -258,15 +264,16 @@ std::string Draw::on_cluster(Peer& peer, const MemberList& list, bool has_asked_
          "members again";
 }
 
-/// Called on the thread of the transport. Members without data must learn that they may not found a cluster.
-std::string Draw::respond(std::string_view request) {
+/// Called on the thread of the transport. Members without data must learn that they may not bootstrap a
+/// cluster.
+std::string RestoredBootstrap::respond(std::string_view request) {
   const std::lock_guard lock(mutex_);
   const std::string before = request == kRestoreRequest ? encode_restore_response(record_) : "";
   return before + raft::respond_without_replica(config_.codec, record_.cluster(), members_, request,
                                                 "a majority of the restored members has yet to start");
 }
 
-std::string Draw::waits_for() const {
+std::string RestoredBootstrap::waits_for() const {
   std::string text = "waiting for a majority of the restored members";
   for (const Peer& peer : peers_) {
     if (!peer.problem.empty()) text += "; " + raft::comma_list(texts(peer.urls)) + " (" + peer.problem + ")";
@@ -291,17 +298,17 @@ raft::Result<void> enter_cluster(const MemberFiles& member, const RestoreRecord&
 }  // namespace
 
 std::uint64_t RestoreRecord::cluster() const {
-  return keeps_cluster || !is_founded ? owner.cluster : raft::founded_cluster(founders);
+  return keeps_cluster || !is_complete ? owner.cluster : raft::cluster_id_of(bootstrappers);
 }
 
 std::string encode_restore_record(const RestoreRecord& record) {
   std::string text = raft::formatted(
       "kvd restore, format 1\nsource {:016x}\ncluster {:016x}\nrevision {:016x}\nself {:016x} {:016x}\n{}",
       record.source, record.owner.cluster, static_cast<std::uint64_t>(record.revision), record.owner.member,
-      record.nonce, raft::member_lines(record.members, record.founders));
+      record.nonce, raft::member_lines(record.members, record.bootstrappers));
   if (record.keeps_cluster) text += "keeps cluster\n";
   if (record.keeps_revision) text += "keeps revision\n";
-  if (record.is_founded) text += "founded\n";
+  if (record.is_complete) text += "founded\n";
   return raft::with_checksum_line(text);
 }
 
@@ -338,7 +345,7 @@ raft::Result<RestoredStart> start_restored(const Config& config, const raft::Log
   if (!record || (identity != record->owner && identity.cluster != record->cluster()))
     return RestoredStart::kDone;
   RETURN_IF_ERROR(check_join_token(config, identity));
-  if (record->is_founded) {
+  if (record->is_complete) {
     RETURN_IF_ERROR(enter_cluster(member, *record));
     return RestoredStart::kDone;
   }
@@ -349,22 +356,22 @@ raft::Result<RestoredStart> start_restored(const Config& config, const raft::Log
         record->revision, backup::Time(static_cast<std::uint64_t>(now.time_since_epoch().count())));
     if (!record->keeps_revision) record->revision += increase.value_or(0);
   }
-  Draw draw(config, *record, log, progress);
-  RETURN_IF_ERROR(draw.open());
-  ASSIGN_OR_RETURN(const auto founded, draw.run(stop));
-  if (!founded) {
+  RestoredBootstrap bootstrap(config, *record, log, progress);
+  RETURN_IF_ERROR(bootstrap.open());
+  ASSIGN_OR_RETURN(const auto agreed, bootstrap.run(stop));
+  if (!agreed) {
     RETURN_IF_ERROR(record_former_peers(member.directory(), raft::NodeId(identity.member), record->members));
     RETURN_IF_ERROR(member.order_set_aside());
     log_event(log, raft::LogLevel::kInfo, "restored-data-set-aside",
               {{"msg", "the other restored members have started the cluster, so this one joins it"}});
     return RestoredStart::kIsLate;
   }
-  RETURN_IF_ERROR(enter_cluster(member, *founded));
+  RETURN_IF_ERROR(enter_cluster(member, *agreed));
   log_event(log, raft::LogLevel::kInfo, "cluster-restored",
-            {{"cluster", format_hex(founded->cluster())},
-             {"revision", std::to_string(founded->revision)},
-             {"members", std::to_string(founded->founders.size())}});
-  draw.inform_founders();
+            {{"cluster", format_hex(agreed->cluster())},
+             {"revision", std::to_string(agreed->revision)},
+             {"members", std::to_string(agreed->bootstrappers.size())}});
+  bootstrap.inform_others();
   return RestoredStart::kDone;
 }
 

@@ -2,10 +2,10 @@
 // first revision together. Neither can follow from the backup, because a second restore of it must be another
 // cluster, with higher revisions. So the values that a restore writes are provisional.
 //
-// Each member draws a nonce, and proposes a revision by its clock. A majority with the same data then founds
-// the cluster as initial members do (libraft/founding), and takes the highest of its proposals. A directory
-// enters only one cluster, so at most one gets a majority. That is why, unlike an initial member, a restored
-// one may give up a founder that has fallen silent.
+// Each member draws a nonce, and proposes a revision by its clock. A majority with the same data then
+// bootstraps the cluster as initial members do (libraft/lifecycle/bootstrap_protocol.h), and takes the
+// highest of its proposals. A directory enters only one cluster, so at most one gets a majority. That is why,
+// unlike an initial member, a restored one may give up a bootstrapper that has fallen silent.
 //
 // A member that comes later cannot know whether it has voted in that cluster before it was restored again. So
 // it is replaced, like one that has lost its disk. But if the cluster has no leader, or has seen this member
@@ -23,23 +23,25 @@
 #include "libkv/export.h"
 #include "libkv/member/config.h"
 #include "libkv/member/member.h"
-#include "libraft/founding/founding.h"
+#include "libraft/lifecycle/bootstrap_protocol.h"
 
 namespace kv::member {
 
 /// The file `founding` of a restored member (FORMAT.md#the-first-start-after-a-restore).
 struct RestoreRecord {
-  std::uint64_t source = 0;  ///< a hash of the restored state and the options; all founders have the same
-  Identity owner;            ///< as the restore has written it
+  std::uint64_t source =
+      0;           ///< a hash of the restored state and the options; all bootstrappers have the same
+  Identity owner;  ///< as the restore has written it
   std::vector<MemberInfo> members;
   std::int64_t revision = 0;    ///< that of the restored state, then this member's proposal, then the result
   bool keeps_cluster = false;   ///< the user has chosen the ID
   bool keeps_revision = false;  ///< the user has chosen the revision
   std::uint64_t nonce = 0;      ///< 0 before the first start
-  raft::Founders founders;      ///< those for which this member is ready, or which have founded the cluster
-  bool is_founded = false;
+  raft::Bootstrappers
+      bootstrappers;  ///< those for which this member is ready, or which have bootstrapped the cluster
+  bool is_complete = false;
 
-  /// The ID of the cluster, which is provisional unless `is_founded`.
+  /// The ID of the cluster, which is provisional unless `is_complete`.
   [[nodiscard]] std::uint64_t cluster() const;
 };
 

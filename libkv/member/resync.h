@@ -1,5 +1,5 @@
 // A member whose state has diverged from that of the majority sets its data aside. It is then replaced like
-// one that has lost its disk (first_start.h).
+// one that has lost its disk (libraft/lifecycle/bootstrap.h).
 #pragma once
 
 #include <string>
@@ -33,7 +33,7 @@ raft::Result<void> order_resync(const Config& config, const DataDirectory& direc
 /// Moves the state to the folder `aside`, and orders that the rest is set aside.
 raft::Result<void> keep_diverged_state(const DataDirectory& directory, const std::string& aside);
 
-/// From then on, the member joins its former peers instead of founding a cluster. Adds them to `config`,
+/// From then on, the member joins its former peers instead of bootstrapping a cluster. Adds them to `config`,
 /// because the settings may name none.
 raft::Result<void> add_former_peers(Config& config);
 

@@ -10,10 +10,10 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/recovery.h"
-#include "libraft/cluster/participant.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/member_env.h"
 #include "libraft/disk/tables.h"
+#include "libraft/lifecycle/participant.h"
 #include "libraft/log/recover.h"
 #include "libraft/repair/check.h"
 

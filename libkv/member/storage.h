@@ -12,8 +12,8 @@
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/config.h"
 #include "libkv/member/node_options.h"
-#include "libraft/cluster/repairs.h"
 #include "libraft/disk/descriptor_wait.h"
+#include "libraft/lifecycle/repairs.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::member {

@@ -5,7 +5,6 @@
 #include <deque>
 #include <optional>
 #include <set>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,11 +12,9 @@
 
 #include "libraft/base/result.h"
 #include "libraft/cluster/config.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/core/membership.h"
 #include "libraft/core/types.h"
 #include "libraft/export.h"
-#include "libraft/founding/founding.h"
 
 namespace raft {
 
@@ -31,7 +28,7 @@ struct MemberList {
   /// state until they receive a snapshot.
   bool is_initial_member = false;
   /// This member has already been started with another data directory. Without its data, it could vote twice
-  /// in the same term, so it must be replaced (first_start.h). No other field is set.
+  /// in the same term, so it must be replaced (libraft/lifecycle/bootstrap.h). No other field is set.
   bool is_lost = false;
   /// This initial member is late, and has to join as if it had been added. No other field is set.
   bool is_late = false;
@@ -93,56 +90,5 @@ RAFT_EXPORT bool any_member_list(const ClusterConfig& config, const std::vector<
 
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 RAFT_EXPORT MemberList initial_member_list(const ClusterConfig& config);
-
-/// Returns the member that a data directory with this identity belongs to, even if the settings for the first
-/// start have changed since.
-MemberList founded_member_list(FoundingFile founding, const Identity& identity);
-
-/// For a server that joins with an empty directory. Asks the other members which member this is, which takes
-/// up to a few seconds. While they have no leader, calls `waiting` and waits, until `stop` is requested.
-Result<MemberList> member_list_for_joining(const ClusterConfig& config,
-                                           const std::function<void(const std::string&)>& waiting,
-                                           const std::stop_token& stop);
-
-/// The messages with which an initial member founds the cluster at its first start, or learns that it has
-/// been founded: the bodies of a request for the list of members and of the response (FORMAT.md).
-struct FoundingRequest {
-  Founder sender;
-  /// The founded_cluster() of those for which the sender is ready; 0 if it is not ready. With this, the
-  /// receiver sees whether it must ask the sender again.
-  std::uint64_t ready = 0;
-  /// The member whose place the sender wants to take, because its data is lost.
-  std::optional<NodeId> replaces;
-
-  bool operator==(const FoundingRequest&) const = default;
-};
-std::string encode_founding_request(const FoundingRequest& request);
-/// Returns nothing if the request is malformed or has an unknown format.
-std::optional<FoundingRequest> decode_founding_request(std::string_view bytes);
-
-struct FoundingResponse {
-  FoundingReport report;
-  /// See ClusterConfig. Empty if the member was added to its cluster.
-  std::string token;
-  std::string initial_cluster;  ///< only if the member belongs to no cluster
-  /// See encode_member_list(); only if the member belongs to a cluster.
-  std::string member_list;
-  /// Why the sender of the request was not replaced, or that this is in progress; for its operator. Empty if
-  /// the responding member has nothing to say about it.
-  std::string replacement;
-  /// The last entry in the ImportedLog, if the member has one and belongs to no cluster.
-  std::optional<EntryId> imported_log = {};
-
-  bool operator==(const FoundingResponse&) const = default;
-};
-std::string encode_founding_response(const FoundingResponse& response);
-/// The texts may contain any bytes. Errors: kCorruption, kMismatch (an unknown format).
-Result<FoundingResponse> decode_founding_response(std::string_view bytes);
-
-/// Responds for one of the voters `members` that has data, but does not run Raft yet. Servers without data
-/// then wait for `reason`, and found no cluster of their own.
-RAFT_EXPORT std::string respond_without_replica(const MemberCodec& codec, std::uint64_t cluster,
-                                                const std::vector<MemberInfo>& members,
-                                                std::string_view request, const std::string& reason);
 
 }  // namespace raft

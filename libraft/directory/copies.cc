@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "libraft/base/text_record.h"
 #include "libraft/base/format.h"
+#include "libraft/base/text_record.h"
 
 namespace raft {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "libraft/base/text_record.h"
 #include "libraft/base/format.h"
+#include "libraft/base/text_record.h"
 
 namespace raft {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "libraft/base/format.h"
 #include "libraft/base/text_record.h"
 #include "libraft/directory/file_system.h"
-#include "libraft/base/format.h"
 
 namespace raft {
 namespace {

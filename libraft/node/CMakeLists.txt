@@ -6,4 +6,4 @@ kvd_module(raft_node
     node_directory.cc
     node_participant.cc
     node_run.cc
-  LINKS raft_cluster raft_legacy raft_replica)
+  LINKS raft_lifecycle raft_legacy raft_replica)

@@ -10,12 +10,12 @@
 #include <variant>
 
 #include "libraft/base/check.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/member_env.h"
 #include "libraft/legacy/older_node.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/log/log_store.h"
 #include "libraft/log/recover.h"
 #include "libraft/net/peer_url.h"
@@ -352,7 +352,7 @@ std::vector<MemberInfo> NodeParticipant::initial_members() const {
 
 Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
-  ASSIGN_OR_RETURN(const auto founding, read_founding_file(*directory_));
+  ASSIGN_OR_RETURN(const auto bootstrap_file, read_bootstrap_file(*directory_));
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
   env_ = directory_->files().member_env({options_.directory, directory_->log()}, descriptor_wait());
   repair_steps().opening_log();
@@ -378,8 +378,8 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     // The leader adds those that were late, like any member that is in the table but not in the
     // configuration.
     const auto was_late = [&](NodeId id) {
-      return list().is_initial_member && founding &&
-             std::ranges::count(founding->state.founders, id, &Founder::member) == 0;
+      return list().is_initial_member && bootstrap_file &&
+             std::ranges::count(bootstrap_file->state.bootstrappers, id, &Bootstrapper::member) == 0;
     };
     if (std::erase_if(voters, was_late) > 0) machine.initial_table = initial;
     machine.initial_state = {kInitialBase, {.index = kInitialBase.index, .members = {.voters = voters}}};

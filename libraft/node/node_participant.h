@@ -19,7 +19,7 @@
 #include "libraft/cluster/check_requests.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
-#include "libraft/cluster/participant.h"
+#include "libraft/lifecycle/participant.h"
 #include "libraft/node/memory_state_machine.h"
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"

@@ -1,8 +1,8 @@
 #include "libraft/repair/record.h"
 
-#include "libraft/base/url.h"
 #include "libraft/base/format.h"
 #include "libraft/base/text_record.h"
+#include "libraft/base/url.h"
 
 namespace raft {
 
@@ -18,13 +18,14 @@ std::string encode_repair_record(const RepairRecord& record) {
 
 std::optional<RepairRecord> decode_repair_record(std::string_view text) {
   const TextRecord lines(text);
-  RepairRecord record{.number = lines.first("repair").decimal(1),
-                      .time = lines.first("repair").decimal(2),
-                      .is_under_way = lines.first("of").word(2) == "begun",
-                      .part = lines.first("of").word(1) == "log" ? DamagedPart::kLog : DamagedPart::kState,
-                      .applied = Index(lines.first("applied").decimal(1)),
-                      .owner = {.cluster = lines.first("owner").hex(1), .member = lines.first("owner").hex(2)},
-                      .members = {}};
+  RepairRecord record{
+      .number = lines.first("repair").decimal(1),
+      .time = lines.first("repair").decimal(2),
+      .is_under_way = lines.first("of").word(2) == "begun",
+      .part = lines.first("of").word(1) == "log" ? DamagedPart::kLog : DamagedPart::kState,
+      .applied = Index(lines.first("applied").decimal(1)),
+      .owner = {.cluster = lines.first("owner").hex(1), .member = lines.first("owner").hex(2)},
+      .members = {}};
   for (const RecordLine& line : lines.all("member"))
     record.members.push_back({.id = NodeId(line.hex(1)), .peer_urls = line.list(2)});
   if (record.members.size() > kMembersMax) return std::nullopt;

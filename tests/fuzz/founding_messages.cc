@@ -1,5 +1,6 @@
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/check.h"
+#include "libraft/lifecycle/bootstrap_messages.h"
 #include "tests/fuzz/target.h"
 
 namespace fuzz {
@@ -11,24 +12,25 @@ const Target kFoundingMessages{
         [](std::string_view input) {
           static_cast<void>(kv::member::decode_formats(input, 7));
           static_cast<void>(raft::decode_member_list(kv::member::member_codec(), input));
-          if (const auto request = raft::decode_founding_request(input))
-            RAFT_CHECK(raft::decode_founding_request(raft::encode_founding_request(*request)) == *request);
-          if (const auto response = raft::decode_founding_response(input))
-            RAFT_CHECK(raft::decode_founding_response(raft::encode_founding_response(*response)).value() ==
+          if (const auto request = raft::decode_bootstrap_request(input))
+            RAFT_CHECK(raft::decode_bootstrap_request(raft::encode_bootstrap_request(*request)) == *request);
+          if (const auto response = raft::decode_bootstrap_response(input))
+            RAFT_CHECK(raft::decode_bootstrap_response(raft::encode_bootstrap_response(*response)).value() ==
                        *response);
         },
     .corpus =
         [] {
-          const raft::Founder founder{.member = raft::NodeId(10), .nonce = 11};
-          const std::string members =
-              raft::encode_member_list(kv::member::member_codec(), 7,
-                                       {{.id = founder.member, .name = "a", .peer_urls = {"http://a:1"}}});
+          const raft::Bootstrapper bootstrapper{.member = raft::NodeId(10), .nonce = 11};
+          const std::string members = raft::encode_member_list(
+              kv::member::member_codec(), 7,
+              {{.id = bootstrapper.member, .name = "a", .peer_urls = {"http://a:1"}}});
           return std::vector<std::string>{
               members,
-              raft::encode_founding_request({.sender = founder, .ready = 5, .replaces = raft::NodeId(12)}),
-              raft::encode_founding_response(
+              raft::encode_bootstrap_request(
+                  {.sender = bootstrapper, .ready = 5, .replaces = raft::NodeId(12)}),
+              raft::encode_bootstrap_response(
                   {.token = "t", .initial_cluster = "a=http://a:1", .imported_log = raft::EntryId()}),
-              raft::encode_founding_response({.member_list = members, .replacement = "in progress"})};
+              raft::encode_bootstrap_response({.member_list = members, .replacement = "in progress"})};
         },
 };
 

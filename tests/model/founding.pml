@@ -1,4 +1,4 @@
-/* The bootstrap of three initial members: libraft/founding/founding.cc and libraft/cluster/first_start.cc.
+/* The bootstrap of three initial members: libraft/lifecycle/bootstrap_protocol.cc and libraft/lifecycle/bootstrap.cc.
  * checks.py defines the bounds and the rules. */
 
 /* A list of founders has two bits for each member: the nonce of its directory, or 0. It is also the cluster ID. */

@@ -1,4 +1,4 @@
-/* When three voters may set damaged files aside: libraft/repair/plan.cc and libraft/cluster/repairs.cc.
+/* When three voters may set damaged files aside: libraft/repair/plan.cc and libraft/lifecycle/repairs.cc.
  * A member that sets its log aside continues as an empty disk of replacement.pml. checks.py defines the bounds and the rules. */
 
 #include "property.pml"

@@ -193,7 +193,7 @@ inline configure() {
 #define has_run ((NAME_SHOWS_RUN && has(named, x)) || (VOTE_SHOWS_RUN && has(applied(me).voters, x)) || \
                  (OUTGOING_SHOWS_RUN && has(applied(me).outgoing, x)))
 #define can_join (is_asked && !server.successor && ((!has_run && is_confirmed) || (!LIST_IS_CURRENT && x == SPARE_ID)))
-/* FirstStart::on_cluster() */
+/* Bootstrap::on_cluster() */
 #define can_succeed (is_asked && server.successor == x)
 inline take_id() {
   printf("%c becomes member %d, with an empty log\n", 'A' + home[x], x);

@@ -8,7 +8,6 @@ from tree import INCLUDE, ROOT, is_cpp, text, without_comments
 MODULES = {
     "libraft/base": ("raft_base", []),
     "libraft/core": ("raft_core", ["raft_base"]),
-    "libraft/founding": ("raft_founding", ["raft_base", "raft_core"]),
     "libraft/membership": ("raft_membership", ["raft_base", "raft_core"]),
     "libraft/socket": ("raft_socket", ["raft_base"]),
     "libraft/disk": ("raft_disk", ["raft_base", "raft_core"]),
@@ -18,8 +17,9 @@ MODULES = {
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
     "libraft/replica": ("raft_replica", ["raft_core", "raft_log", "raft_net"]),
-    "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_founding", "raft_membership", "raft_net", "raft_repair"]),
-    "libraft/node": ("raft_node", ["raft_cluster", "raft_legacy", "raft_replica"]),
+    "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_membership", "raft_net", "raft_repair"]),
+    "libraft/lifecycle": ("raft_lifecycle", ["raft_cluster", "raft_repair"]),
+    "libraft/node": ("raft_node", ["raft_lifecycle", "raft_legacy", "raft_replica"]),
     "libkv/version": ("kv_version", []),
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
@@ -42,7 +42,7 @@ MODULES = {
     "libkv/legacy": ("kv_legacy", ["kv_directory", "kv_machine", "raft_repair"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/etcd/move": ("kv_move", ["kv_api", "kv_directory"]),
-    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_legacy", "kv_move", "raft_cluster"]),
+    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_legacy", "kv_move", "raft_lifecycle"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
     "tools/backups/service": ("tools_backup_service", ["tools_backup_steps"]),
@@ -52,7 +52,7 @@ MODULES = {
 PARTS = {"raft_socket_plain", "kv_rpc_tls_loader"}
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
-CORE_TYPES_ONLY = ("libraft/disk", "libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
+CORE_TYPES_ONLY = ("libraft/disk", "libraft/log", "libraft/membership", "libraft/net")
 # Only these starts may include what converts the data of older releases.
 STARTS = {"libkv/member/member.cc", "libkv/member/participant.cc", "libraft/node/node_participant.cc"}
 # Documented headers, whose paths cannot change, and the module that they count as.
@@ -79,7 +79,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/replica/replica.", "tools/backups/service/steps/")
+PURE = ("libraft/core/", "libraft/lifecycle/bootstrap_protocol.", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/replica/replica.", "tools/backups/service/steps/")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",

@@ -1,7 +1,7 @@
 # A folder for each module of libraft and libkv that has unit tests, with the module's name, and one for all of tools.
 add_subdirectory(base)
 add_subdirectory(core)
-add_subdirectory(founding)
+add_subdirectory(lifecycle)
 add_subdirectory(socket)
 add_subdirectory(disk)
 add_subdirectory(repair)

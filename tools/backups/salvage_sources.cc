@@ -14,7 +14,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
-#include "libraft/cluster/founding_file.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 #include "tools/backups/input.h"
 
 namespace tools {

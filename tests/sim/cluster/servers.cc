@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "libkv/directory/member_files.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/membership/reconfiguration.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/damage.h"
@@ -447,8 +447,9 @@ void Servers::interrupt(Random& random, bool empty) {
     return machine.server->disk().cut_power(random.below(kFirstStartStepsMax));
   restart(machine);
   // The others may already have founded the cluster with a server that was ready.
-  const auto file = raft::read_founding_file(kv::MemberFiles(machine.server->settings().directory())).value();
-  const bool was_ready = file && !file->state.founders.empty();
+  const auto file =
+      raft::read_bootstrap_file(kv::MemberFiles(machine.server->settings().directory())).value();
+  const bool was_ready = file && !file->state.bootstrappers.empty();
   if (empty && (!was_ready || may_lose(machine))) {
     machine.lost_data = machine.lost_data || was_ready;
     replace_disk(machine);

@@ -1,6 +1,6 @@
 // Files of members are damaged. The cluster must become whole again without an operator.
-#include "libraft/cluster/repairs.h"
 #include "libraft/core/describe.h"
+#include "libraft/lifecycle/repairs.h"
 #include "tests/sim/cluster/server.h"
 #include "tests/sim/scenarios/scenario.h"
 

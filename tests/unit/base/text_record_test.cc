@@ -38,7 +38,8 @@ TEST(TextRecord, TellsAnotherFormatFromDamage) {
     std::string flipped = known;
     flipped[at] = static_cast<char>(flipped[at] ^ 1);
     EXPECT_EQ(TextRecord(flipped).check(known, "file").error().code, ErrorCode::kCorruption) << at;
-    EXPECT_EQ(TextRecord(known.substr(0, at)).check(known, "file").error().code, ErrorCode::kCorruption) << at;
+    EXPECT_EQ(TextRecord(known.substr(0, at)).check(known, "file").error().code, ErrorCode::kCorruption)
+        << at;
   }
 }
 

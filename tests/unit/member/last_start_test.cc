@@ -12,7 +12,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
-#include "libraft/cluster/participant.h"
+#include "libraft/lifecycle/participant.h"
 
 namespace kv::member {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "libraft/cluster/participant.h"
+#include "libraft/lifecycle/participant.h"
 #include "tests/support/temporary_directory.h"
 
 namespace raft::node_directory_test {

@@ -13,8 +13,8 @@
 
 #include "libraft/base/units.h"
 #include "libraft/cluster/member_list.h"
-#include "libraft/cluster/participant.h"
-#include "libraft/cluster/repairs.h"
+#include "libraft/lifecycle/participant.h"
+#include "libraft/lifecycle/repairs.h"
 #include "libraft/node/node_directory.h"
 #include "tests/support/temporary_directory.h"
 

@@ -5,7 +5,7 @@
 
 #include "libraft/base/random.h"
 #include "libraft/base/units.h"
-#include "libraft/cluster/repairs.h"
+#include "libraft/lifecycle/repairs.h"
 #include "libraft/repair/check.h"
 
 namespace raft::plan_test {

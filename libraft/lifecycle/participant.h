@@ -19,14 +19,14 @@
 
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/context.h"
-#include "libraft/cluster/first_start.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peers.h"
-#include "libraft/cluster/repairs.h"
 #include "libraft/directory/member_directory.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/export.h"
-#include "libraft/founding/founding.h"
+#include "libraft/lifecycle/bootstrap.h"
+#include "libraft/lifecycle/bootstrap_protocol.h"
+#include "libraft/lifecycle/repairs.h"
 
 namespace raft {
 
@@ -79,7 +79,7 @@ class RAFT_EXPORT Participant {
 
  protected:
   /// `waiting` is told what a start waits for.
-  Participant(LogSink log, FirstStart::Progress waiting)
+  Participant(LogSink log, Bootstrap::Progress waiting)
       : log_(std::move(log)), waiting_(std::move(waiting)) {}
 
   /// The part of a start that waits for nobody.
@@ -111,7 +111,7 @@ class RAFT_EXPORT Participant {
   /// As known at the start.
   [[nodiscard]] const MemberList& list() const { return list_; }
   /// Whether it is known who has bootstrapped the cluster. It is not after a restore.
-  [[nodiscard]] bool has_founders() const { return !founders_.empty(); }
+  [[nodiscard]] bool knows_bootstrappers() const { return !bootstrappers_.empty(); }
   /// Whether start_replica() has succeeded. Thread-safe.
   [[nodiscard]] bool is_running() const { return is_running_; }
   /// Whether the next start sets data aside, because another member has replaced this one or a repair is due.
@@ -134,7 +134,7 @@ class RAFT_EXPORT Participant {
   /// list() is known, and nothing is open yet.
   virtual Result<void> on_identified() { return {}; }
   /// Calls claim_directory(), opens the log and the state with repair_steps(), and calls accept_parts().
-  /// `is_new` says that a FirstStart has just ended.
+  /// `is_new` says that a Bootstrap has just ended.
   virtual Result<void> open_storage(bool is_new) = 0;
   /// Whether the settings have new peer URLs for this member.
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
@@ -160,12 +160,12 @@ class RAFT_EXPORT Participant {
   void maintain_copy();
 
   const LogSink log_;
-  const FirstStart::Progress waiting_;
+  const Bootstrap::Progress waiting_;
   const std::shared_ptr<DescriptorWait> descriptor_wait_ = std::make_shared<DescriptorWait>();
   std::function<void()> wake_ = [] {};
   ClusterConfig config_;
   MemberList list_;
-  Founders founders_;
+  Bootstrappers bootstrappers_;
   RunningReplica* replica_ = nullptr;  // set before is_running_
   MemberDirectory::Inodes opened_;
   std::shared_ptr<void> held_directory_;  // until stop_transport()
@@ -186,7 +186,7 @@ class RAFT_EXPORT Participant {
   std::mutex mutex_;                             // guards the following member
   std::map<std::uint64_t, bool> join_requests_;  // by nonce: whether the read for it has succeeded
 
-  std::optional<FirstStart> first_start_;
+  std::optional<Bootstrap> bootstrap_;
   std::unique_ptr<PeerTransport> transport_;
   std::optional<Peers> peers_;
 };

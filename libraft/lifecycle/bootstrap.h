@@ -1,7 +1,7 @@
-// The first start of an initial member. It founds the cluster together with the others (libraft/founding). If
-// they have done so without it, because its data is lost or it comes late, it asks the cluster to replace it,
-// and joins with another ID. So does a member that has joined later and lost its data. libraft/README.md
-// describes all situations.
+// The first start of an initial member. It bootstraps the cluster together with the others
+// (libraft/lifecycle/bootstrap_protocol.h). If they have done so without it, because its data is lost or it
+// comes late, it asks the cluster to replace it, and joins with another ID. So does a member that has joined
+// later and lost its data. libraft/README.md describes all situations.
 #pragma once
 
 #include <atomic>
@@ -21,10 +21,11 @@
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
 #include "libraft/cluster/config.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/export.h"
-#include "libraft/founding/founding.h"
+#include "libraft/lifecycle/bootstrap_file.h"
+#include "libraft/lifecycle/bootstrap_messages.h"
+#include "libraft/lifecycle/bootstrap_protocol.h"
 #include "libraft/net/asio_transport.h"
 #include "libraft/net/member_list.h"
 
@@ -37,7 +38,7 @@ RAFT_EXPORT bool are_on_loopback(const std::vector<Url>& urls);
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster);
 
 /// As long as this object exists, it listens on the peer port and answers the other members.
-class RAFT_EXPORT FirstStart {
+class RAFT_EXPORT Bootstrap {
  public:
   using Progress = std::function<void(const std::string&)>;
 
@@ -45,9 +46,9 @@ class RAFT_EXPORT FirstStart {
   static bool is_due(const ClusterConfig& config);
 
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
-  /// this object. With `imported`, only members that have data of the same cluster found the cluster.
-  FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,
-             std::optional<ImportedLog> imported = {});
+  /// this object. With `imported`, only members that have data of the same cluster bootstrap the cluster.
+  Bootstrap(const ClusterConfig& config, LogSink log, Progress waiting,
+            std::optional<ImportedLog> imported = {});
   /// Opens the peer port and the data directory, unless that was done already.
   Result<void> open();
   /// Calls open(), waits for the other members as long as necessary, and returns the member that the
@@ -69,7 +70,7 @@ class RAFT_EXPORT FirstStart {
     Clock::time_point asked_at = {};
     Clock::time_point ask_at = {};
     bool was_asked = false;        // it has responded, or failed to do so
-    FoundingReport report = {};    // its last response
+    BootstrapReport report = {};   // its last response
     std::string problem = {};      // why it has not responded as expected
     std::string replacement = {};  // what it said about the replacement of this member
   };
@@ -81,12 +82,12 @@ class RAFT_EXPORT FirstStart {
   void ask_peers();
   void ask(Peer& peer);
   void on_response(Peer& peer, const Result<std::string>& bytes);
-  std::string on_cluster(const FoundingReport& report, const std::string& member_list);
-  [[nodiscard]] std::string find_difference(const FoundingResponse& response) const;
-  void compare_imported_logs(const FoundingResponse& response);
+  std::string on_cluster(const BootstrapReport& report, const std::string& member_list);
+  [[nodiscard]] std::string find_difference(const BootstrapResponse& response) const;
+  void compare_imported_logs(const BootstrapResponse& response);
   Result<void> store();
   void publish_state();
-  void publish(const FoundingResponse& response);
+  void publish(const BootstrapResponse& response);
   std::string respond(std::string_view request);
   void report();
   [[nodiscard]] std::string waits_for() const;
@@ -97,15 +98,15 @@ class RAFT_EXPORT FirstStart {
   const Progress waiting_;
   const MemberList initial_;
   const std::optional<ImportedLog> imported_;
-  const std::string token_;  // which all founders have
+  const std::string token_;  // which all bootstrappers have
   const Clock::time_point started_ = config_.now();
-  FoundingFile file_;
-  std::optional<Founding> founding_;
+  BootstrapFile file_;
+  std::optional<BootstrapProtocol> protocol_;
   std::list<Peer> peers_;  // requests refer to them
-  /// The cluster that exists without this member, its founders as far as they are known, and the member in it
-  /// that has the peer URLs of this one.
+  /// The cluster that exists without this member, its bootstrappers as far as they are known, and the member
+  /// in it that has the peer URLs of this one.
   std::optional<std::uint64_t> cluster_;
-  Founders founders_;
+  Bootstrappers bootstrappers_;
   std::optional<NodeId> replaces_;
   std::optional<MemberList> joined_;  // the replacement is complete
   std::string logged_;                // what report() has logged last, and when
@@ -114,8 +115,8 @@ class RAFT_EXPORT FirstStart {
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members have connected
 
   std::mutex mutex_;  // guards the following members
-  FoundingResponse response_;
-  std::map<NodeId, FoundingRequest> requests_;  // of initial members, since the last call of ask_peers()
+  BootstrapResponse response_;
+  std::map<NodeId, BootstrapRequest> requests_;  // of initial members, since the last call of ask_peers()
 
   std::unique_ptr<MemberListClient> client_;
   std::unique_ptr<PeerTransport> transport_;  // last, because its thread uses the other members

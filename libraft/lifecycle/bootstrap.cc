@@ -1,4 +1,4 @@
-#include "libraft/cluster/first_start.h"
+#include "libraft/lifecycle/bootstrap.h"
 
 #include <algorithm>
 #include <tuple>
@@ -30,9 +30,9 @@ constexpr std::size_t kNewerMax = 1024;
 constexpr std::chrono::seconds kLogInterval{10};
 constexpr std::chrono::seconds kLogIntervalMin{1};
 
-/// The founded_cluster() of those for which a member is ready; 0 if it is not ready.
-std::uint64_t ready_for(const Founders& founders) {
-  return founders.empty() ? 0 : founded_cluster(founders);
+/// The cluster_id_of() of those for which a member is ready; 0 if it is not ready.
+std::uint64_t ready_for(const Bootstrappers& bootstrappers) {
+  return bootstrappers.empty() ? 0 : cluster_id_of(bootstrappers);
 }
 
 /// Whether the response comes from a cluster that the settings of this initial member do not mean.
@@ -43,15 +43,15 @@ std::uint64_t ready_for(const Founders& founders) {
 /// settings. Either way, this member only enters the cluster if that has a member with its peer URLs, and
 /// with a new ID.
 bool is_of_other_cluster(const ClusterConfig& config, const std::string& token,
-                         const FoundingResponse& response) {
-  const Founders& founders = response.report.founders;
-  // The members of a restored cluster have other IDs, and no founders.
-  if (config.joins || founders.empty() || config.expected_ids.empty()) return false;
+                         const BootstrapResponse& response) {
+  const Bootstrappers& bootstrappers = response.report.bootstrappers;
+  // The members of a restored cluster have other IDs, and no bootstrappers.
+  if (config.joins || bootstrappers.empty() || config.expected_ids.empty()) return false;
   if (!response.token.empty() && response.token == token) return false;
   const auto list = decode_member_list(config.codec, response.member_list);
   return list && std::ranges::none_of(config.expected_ids, [&](NodeId id) {
            return find_member(list->members, id) != nullptr ||
-                  std::ranges::count(founders, id, &Founder::member) != 0;
+                  std::ranges::count(bootstrappers, id, &Bootstrapper::member) != 0;
          });
 }
 
@@ -71,12 +71,12 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
          config.wording.initial_cluster + "; to have a new cluster, stop them";
 }
 
-bool FirstStart::is_due(const ClusterConfig& config) {
+bool Bootstrap::is_due(const ClusterConfig& config) {
   return !config.joins && !config.directory->has(kIdentityFile);
 }
 
-FirstStart::FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,
-                       std::optional<ImportedLog> imported)
+Bootstrap::Bootstrap(const ClusterConfig& config, LogSink log, Progress waiting,
+                     std::optional<ImportedLog> imported)
     : config_(config),
       log_(std::move(log)),
       waiting_(std::move(waiting)),
@@ -84,7 +84,7 @@ FirstStart::FirstStart(const ClusterConfig& config, LogSink log, Progress waitin
       imported_(std::move(imported)),
       token_(config.token + (imported_ ? " " + describe(NodeId(imported_->cluster)) : "")) {}
 
-Result<void> FirstStart::open() {
+Result<void> Bootstrap::open() {
   if (transport_) return {};
   const std::size_t expected = config_.joins ? 0 : config_.bootstrap_expect;
   if (expected > initial_.members.size() || (expected > 0 && expected <= initial_.members.size() / 2)) {
@@ -103,22 +103,22 @@ Result<void> FirstStart::open() {
 
   const std::uint64_t options_hash = checksum(token_ + " " + config_.initial_cluster_text);
   // If the file is all that is left of a member, its nonce would let that member vote again.
-  ASSIGN_OR_RETURN(auto stored, read_founding_file(*config_.directory));
+  ASSIGN_OR_RETURN(auto stored, read_bootstrap_file(*config_.directory));
   if (stored && config_.directory->is_first_start() && stored->options == options_hash &&
       stored->state.self.member == initial_.self) {
     file_ = std::move(*stored);
   } else {
     file_ = {.options = options_hash,
              .members = initial_.members,
-             .state = {.self = {.member = initial_.self, .nonce = config_.random()}, .founders = {}},
+             .state = {.self = {.member = initial_.self, .nonce = config_.random()}, .bootstrappers = {}},
              .imported = imported_};
   }
   std::vector<NodeId> members;
   for (const MemberInfo& member : initial_.members) members.push_back(member.id);
-  if (!may_bootstrap()) members.emplace_back();  // never responds, so nothing is founded
-  founding_.emplace(members, file_.state);
-  file_.state = founding_->state();
-  RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+  if (!may_bootstrap()) members.emplace_back();  // never responds, so nothing is bootstrapped
+  protocol_.emplace(members, file_.state);
+  file_.state = protocol_->state();
+  RETURN_IF_ERROR(write_bootstrap_file(*config_.directory, file_));
   RETURN_IF_ERROR(config_.directory->begin_first_start());
   for (const auto& [name, urls] : config_.initial_cluster) {
     if (name != config_.name) add_peer(name, urls, config_.initial_ids.at(name));
@@ -129,8 +129,8 @@ Result<void> FirstStart::open() {
   return transport_->start([](NodeId, const std::vector<Message>&) {});
 }
 
-void FirstStart::add_peer(const std::string& name, const std::vector<std::string>& urls,
-                          std::optional<NodeId> member) {
+void Bootstrap::add_peer(const std::string& name, const std::vector<std::string>& urls,
+                         std::optional<NodeId> member) {
   Peer peer{.name = name, .urls = sorted(urls), .endpoints = {}, .member = member};
   if (auto parsed = parse_urls(comma_list(peer.urls))) peer.endpoints = std::move(*parsed);
   const bool known =
@@ -138,7 +138,7 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
   if (!known && !peer.endpoints.empty() && peers_.size() < kMembersMax) peers_.push_back(std::move(peer));
 }
 
-Result<MemberList> FirstStart::run(const std::stop_token& stop) {
+Result<MemberList> Bootstrap::run(const std::stop_token& stop) {
   RETURN_IF_ERROR(open());
   const std::stop_callback wake_at_stop(stop, [this] { client_->wake(); });
   const bool is_alone = initial_.members.size() == 1 && !config_.joins && !imported_;
@@ -157,12 +157,12 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
   for (;;) {
     if (is_alone && former_cluster_ != 0)
       return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
-    if (founding_->cluster() || joined_) break;
+    if (protocol_->cluster() || joined_) break;
     if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, waits_for());
     // During an import, clients wait, so those that do not respond at once are added later.
     if (may_bootstrap() && config_.bootstrap_expect > 0 &&
         (imported_ || config_.now() - started_ >= scaled(config_, config_.wait_for_all)))
-      founding_->accept(config_.bootstrap_expect);
+      protocol_->accept(config_.bootstrap_expect);
     ask_peers();
     report();
     client_->run_until(next_event());
@@ -170,48 +170,49 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
   }
   if (joined_ && joined_->is_late) return *joined_;
   MemberList member_list = joined_ ? std::move(*joined_) : initial_;
-  if (!joined_) member_list.cluster = *founding_->cluster();
+  if (!joined_) member_list.cluster = *protocol_->cluster();
   RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
   if (joined_) {
-    file_.state.founders = founders_;  // so that this member can tell others
-    RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+    file_.state.bootstrappers = bootstrappers_;  // so that this member can tell others
+    RETURN_IF_ERROR(write_bootstrap_file(*config_.directory, file_));
   }
-  publish({.report = {.cluster = member_list.cluster, .sender = {}, .founders = file_.state.founders},
-           .member_list = encode_member_list(config_.codec, member_list.cluster, member_list.members)});
-  const bool founded = member_list.is_initial_member;
-  log_event(log_, LogLevel::kInfo, founded ? "cluster-founded" : "member-replaced",
+  publish(
+      {.report = {.cluster = member_list.cluster, .sender = {}, .bootstrappers = file_.state.bootstrappers},
+       .member_list = encode_member_list(config_.codec, member_list.cluster, member_list.members)});
+  const bool is_new = member_list.is_initial_member;
+  log_event(log_, LogLevel::kInfo, is_new ? "cluster-founded" : "member-replaced",
             {{"cluster", describe(NodeId(member_list.cluster))},
              {"member", describe(member_list.self)},
-             founded ? LogField{"members", std::to_string(file_.state.founders.size())}
-                     : LogField{"msg", "joins with a new ID, because its data was missing or damaged"}});
+             is_new ? LogField{"members", std::to_string(file_.state.bootstrappers.size())}
+                    : LogField{"msg", "joins with a new ID, because its data was missing or damaged"}});
   return member_list;
 }
 
 /// If the state has changed, makes it durable, and then tells the other members.
-Result<void> FirstStart::store() {
-  if (file_.state == founding_->state()) return {};
-  file_.state = founding_->state();
-  RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+Result<void> Bootstrap::store() {
+  if (file_.state == protocol_->state()) return {};
+  file_.state = protocol_->state();
+  RETURN_IF_ERROR(write_bootstrap_file(*config_.directory, file_));
   publish_state();
   for (Peer& peer : peers_) peer.ask_at = {};
   return {};
 }
 
-void FirstStart::publish_state() {
-  publish({.report = {.sender = file_.state.self, .founders = file_.state.founders},
+void Bootstrap::publish_state() {
+  publish({.report = {.sender = file_.state.self, .bootstrappers = file_.state.bootstrappers},
            .token = token_,
            .initial_cluster = config_.initial_cluster_text,
            .imported_log = imported_ ? std::optional(imported_->last) : std::nullopt});
 }
 
-void FirstStart::publish(const FoundingResponse& response) {
+void Bootstrap::publish(const BootstrapResponse& response) {
   const std::lock_guard lock(mutex_);
   response_ = response;
 }
 
 /// Called on the thread of the transport.
-std::string FirstStart::respond(std::string_view bytes) {
-  const auto request = decode_founding_request(bytes);
+std::string Bootstrap::respond(std::string_view bytes) {
+  const auto request = decode_bootstrap_request(bytes);
   const std::lock_guard lock(mutex_);
   if (decode_join_request(bytes) && response_.report.cluster)
     return encode_join_response(config_.codec, {.cluster = *response_.report.cluster, .is_current = false});
@@ -220,11 +221,11 @@ std::string FirstStart::respond(std::string_view bytes) {
     requests_[request->sender.member] = *request;
     client_->wake();
   }
-  return encode_founding_response(response_);
+  return encode_bootstrap_response(response_);
 }
 
-void FirstStart::ask_peers() {
-  std::map<NodeId, FoundingRequest> requests;
+void Bootstrap::ask_peers() {
+  std::map<NodeId, BootstrapRequest> requests;
   {
     const std::lock_guard lock(mutex_);
     requests.swap(requests_);
@@ -234,24 +235,24 @@ void FirstStart::ask_peers() {
     const auto request = peer.member ? requests.find(*peer.member) : requests.end();
     const bool has_changed =
         request != requests.end() && (request->second.sender != peer.report.sender ||
-                                      request->second.ready != ready_for(peer.report.founders));
+                                      request->second.ready != ready_for(peer.report.bootstrappers));
     if (has_changed) peer.ask_at = std::min(peer.ask_at, peer.asked_at + kIntervalMin);
     if (peer.ask_at <= now && !peer.is_pending) ask(peer);
   }
 }
 
 /// One request at a time, so that every response counts, however long it takes.
-void FirstStart::ask(Peer& peer) {
+void Bootstrap::ask(Peer& peer) {
   peer.asked_at = config_.now();
   peer.ask_at = Clock::time_point::max();
   peer.is_pending = true;
-  const FoundingRequest request{
+  const BootstrapRequest request{
       .sender = file_.state.self,
-      .ready = ready_for(file_.state.founders),
-      // One of the founders may still find out that this member is one as well.
+      .ready = ready_for(file_.state.bootstrappers),
+      // One of the bootstrappers may still find out that this member is one as well.
       .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
   client_->request_url(
-      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request),
+      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_bootstrap_request(request),
       request_timeout(config_), [this, &peer](const Result<std::string>& response) {
         peer.is_pending = false;
         const auto now = config_.now();
@@ -260,26 +261,26 @@ void FirstStart::ask(Peer& peer) {
       });
 }
 
-void FirstStart::on_response(Peer& peer, const Result<std::string>& bytes) {
+void Bootstrap::on_response(Peer& peer, const Result<std::string>& bytes) {
   peer.was_asked = true;
-  const auto response = bytes ? decode_founding_response(*bytes) : fail(bytes.error());
+  const auto response = bytes ? decode_bootstrap_response(*bytes) : fail(bytes.error());
   const auto ignore = [&](std::string problem) {
     peer.problem = std::move(problem);
-    if (peer.member) founding_->on_silence(*peer.member);
+    if (peer.member) protocol_->on_silence(*peer.member);
   };
   if (!response) return ignore(response.error().what);
-  const FoundingReport& report = response->report;
+  const BootstrapReport& report = response->report;
   if (!report.cluster) {
     if (const std::string difference = find_difference(*response); !difference.empty())
       return ignore(difference);
     if (report.sender.member != peer.member) return ignore("another member responds at this address");
     if (file_.imported) compare_imported_logs(*response);
   }
-  peer.problem = report.founders.empty() ? "it waits as well" : "";
+  peer.problem = report.bootstrappers.empty() ? "it waits as well" : "";
   peer.report = report;
   peer.replacement = response->replacement;
-  if (peer.member) founding_->on_report(*peer.member, report);
-  if (!config_.joins && !founding_->excluded()) {
+  if (peer.member) protocol_->on_report(*peer.member, report);
+  if (!config_.joins && !protocol_->excluded()) {
     cluster_.reset();
   } else if (report.cluster && is_of_other_cluster(config_, token_, *response)) {
     peer.problem = "it belongs to cluster " + describe(NodeId(*report.cluster)) + ", which has another " +
@@ -290,12 +291,12 @@ void FirstStart::on_response(Peer& peer, const Result<std::string>& bytes) {
 }
 
 /// Notes a member whose imported log is more up to date (section 5.4.1 of the Raft paper); of equal logs,
-/// that of the higher ID counts. store() writes this together with the first list of founders that has that
-/// member.
-void FirstStart::compare_imported_logs(const FoundingResponse& response) {
+/// that of the higher ID counts. store() writes this together with the first list of bootstrappers that has
+/// that member.
+void Bootstrap::compare_imported_logs(const BootstrapResponse& response) {
   const EntryId other = response.imported_log.value_or(EntryId());
-  const Founder& sender = response.report.sender;
-  Founders& newer = file_.imported->newer;
+  const Bootstrapper& sender = response.report.sender;
+  Bootstrappers& newer = file_.imported->newer;
   if (std::tie(other.term, other.index, sender.member) <=
       std::tie(imported_->last.term, imported_->last.index, initial_.self))
     return;
@@ -304,7 +305,7 @@ void FirstStart::compare_imported_logs(const FoundingResponse& response) {
 }
 
 /// Returns how the options of another member differ from those of this one; empty if they do not.
-std::string FirstStart::find_difference(const FoundingResponse& response) const {
+std::string Bootstrap::find_difference(const BootstrapResponse& response) const {
   if (imported_ && response.token != token_)
     return "it has no data of this cluster of " + config_.wording.import_source;
   if (response.token != token_)
@@ -325,13 +326,13 @@ std::string FirstStart::find_difference(const FoundingResponse& response) const 
 }
 
 /// A cluster exists without this member. Returns why this member cannot belong to it, or an empty string.
-std::string FirstStart::on_cluster(const FoundingReport& report, const std::string& bytes) {
+std::string Bootstrap::on_cluster(const BootstrapReport& report, const std::string& bytes) {
   const std::uint64_t cluster = *report.cluster;
   const auto member_list = decode_member_list(config_.codec, bytes);
   if (!member_list) return member_list.error().text();
   if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
   cluster_ = cluster;
-  founders_ = report.founders;
+  bootstrappers_ = report.bootstrappers;
   replaces_.reset();
   const std::vector<MemberInfo>& members = member_list->members;
   for (const MemberInfo& member : members) {
@@ -357,7 +358,7 @@ std::string FirstStart::on_cluster(const FoundingReport& report, const std::stri
 }
 
 /// Says what this member waits for: always to the service manager, and from time to time in the log.
-void FirstStart::report() {
+void Bootstrap::report() {
   const auto now = config_.now();
   const std::string text = printable(waits_for());  // has text from other members
   waiting_(text);
@@ -368,7 +369,7 @@ void FirstStart::report() {
   logged_at_ = now;
 }
 
-std::string FirstStart::waits_for() const {
+std::string Bootstrap::waits_for() const {
   const Wording& words = config_.wording;
   if (cluster_) {
     const std::string text =
@@ -387,7 +388,7 @@ std::string FirstStart::waits_for() const {
   if (config_.joins) return "the data directory is empty; waiting for the other members to respond";
   if (!may_bootstrap()) return config_.objection_to_bootstrap;
   std::string list;
-  const std::vector<NodeId> awaited = founding_->awaited();
+  const std::vector<NodeId> awaited = protocol_->awaited();
   for (const Peer& peer : peers_) {
     if (!peer.member || std::ranges::find(awaited, *peer.member) == awaited.end()) continue;
     list += (list.empty() ? "" : ", ") + (imported_ ? "the member" : peer.name) + " at " +
@@ -405,7 +406,7 @@ std::string FirstStart::waits_for() const {
               : "");
 }
 
-FirstStart::Clock::time_point FirstStart::next_event() const {
+Bootstrap::Clock::time_point Bootstrap::next_event() const {
   auto next = config_.now() + kLogIntervalMin;
   for (const Peer& peer : peers_) {
     if (!peer.is_pending) next = std::min(next, peer.ask_at);

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "libraft/base/random.h"
-#include "libraft/founding/founding.h"
+#include "libraft/lifecycle/bootstrap_protocol.h"
 
 namespace raft {
 namespace {
@@ -19,10 +19,10 @@ struct Faults {
 
 /// An initial member: its directory, and its process if it runs.
 struct Member {
-  FoundingState directory;
-  std::optional<FoundingReport> joined;  ///< in the directory as well: the cluster that it belongs to
-  std::optional<Founding> process;
-  FoundingReport answer;  ///< what the process tells the others
+  BootstrapState directory;
+  std::optional<BootstrapReport> joined;  ///< in the directory as well: the cluster that it belongs to
+  std::optional<BootstrapProtocol> process;
+  BootstrapReport answer;  ///< what the process tells the others
 };
 
 class Simulation {
@@ -80,7 +80,7 @@ class Simulation {
 
   void clear_directory(std::size_t one) {
     stop(one);
-    members_[one].directory = {.self = {.member = ids_[one], .nonce = random_.next()}, .founders = {}};
+    members_[one].directory = {.self = {.member = ids_[one], .nonce = random_.next()}, .bootstrappers = {}};
     members_[one].joined.reset();
   }
 
@@ -103,15 +103,15 @@ class Simulation {
       member.directory = member.process->state();
       if (crashes_now()) return stop(one);
       if (const auto cluster = member.process->cluster()) {
-        member.joined = {.cluster = cluster, .founders = member.directory.founders};
+        member.joined = {.cluster = cluster, .bootstrappers = member.directory.bootstrappers};
         ever_founded_.insert(*cluster);
-        const Founder& self = member.directory.self;
+        const Bootstrapper& self = member.directory.self;
         const auto first = voters_.emplace(std::pair(*cluster, self.member), self.nonce).first;
         EXPECT_EQ(first->second, self.nonce) << "a member could vote again after it has lost its votes";
       }
     }
     member.answer = member.joined.value_or(
-        FoundingReport{.sender = member.directory.self, .founders = member.directory.founders});
+        BootstrapReport{.sender = member.directory.self, .bootstrappers = member.directory.bootstrappers});
   }
   bool crashes_now() { return faults_.crashes && random_.below(50) == 0; }
 
@@ -130,7 +130,7 @@ class Simulation {
   void deliver(std::size_t one, std::size_t other) {
     const auto request = requests_.find({one, other});
     if (request == requests_.end() || !request->second) return;
-    const FoundingReport report = *request->second;
+    const BootstrapReport report = *request->second;
     requests_.erase(request);
     if (members_[one].joined) return;
     members_[one].process->on_report(ids_[other], report);
@@ -143,7 +143,7 @@ class Simulation {
     if (member.joined || !member.process->excluded()) return;
     for (const auto& [cluster, size] : clusters()) {
       if (2 * size <= members_.size()) continue;
-      member.joined = {.cluster = cluster, .founders = {}};
+      member.joined = {.cluster = cluster, .bootstrappers = {}};
       store(one);
     }
   }
@@ -153,7 +153,7 @@ class Simulation {
   Faults faults_;
   std::vector<NodeId> ids_;
   std::vector<Member> members_;
-  std::map<Route, std::optional<FoundingReport>> requests_;  // with the answer, if there is one
+  std::map<Route, std::optional<BootstrapReport>> requests_;  // with the answer, if there is one
   std::set<std::uint64_t> ever_founded_;
   /// The directories with which the members have taken part in each cluster.
   std::map<std::pair<std::uint64_t, NodeId>, std::uint64_t> voters_;

@@ -22,7 +22,7 @@
 // check sound files. It records the repair, and restarts. If its log ends at 125, the state is moved, and the
 // member keeps its ID. If the log now ends at 118, it has lost entries, so this attempt to start fails with
 // kCorruption and leaves the state in its place.
-#include "libraft/cluster/repairs.h"
+#include "libraft/lifecycle/repairs.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -31,12 +31,12 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 #include "libraft/base/url_spelling.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/space.h"
+#include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/membership/identity.h"
 
 namespace raft {

@@ -1,4 +1,4 @@
-#include "libraft/cluster/participant.h"
+#include "libraft/lifecycle/participant.h"
 
 #include <algorithm>
 #include <charconv>
@@ -8,17 +8,18 @@
 #include "libraft/base/check.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
-#include "libraft/cluster/founding_file.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
+#include "libraft/lifecycle/bootstrap_file.h"
+#include "libraft/lifecycle/join.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace raft {
 namespace {
 
-/// How long a member that has founded a cluster alone also gives way to former peers that know it by another
-/// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
+/// How long a member that has bootstrapped a cluster alone also gives way to former peers that know it by
+/// another ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
 constexpr std::chrono::minutes kProbation{10};
 
 /// Maximum number of joining servers whose requests are remembered.
@@ -77,21 +78,21 @@ Result<void> keep_earlier_promise(const ClusterConfig& config) {
 
 Result<void> Participant::begin_start(ClusterConfig config) {
   config_ = std::move(config);
-  if (FirstStart::is_due(config_)) return first_start_.emplace(config_, log_, waiting_).open();
+  if (Bootstrap::is_due(config_)) return bootstrap_.emplace(config_, log_, waiting_).open();
   return config_.directory->check_usable();
 }
 
 Result<void> Participant::finish_start(const std::stop_token& stop) {
   RETURN_IF_ERROR(repairs_.load(config_));
-  if (!first_start_) {
+  if (!bootstrap_) {
     ASSIGN_OR_RETURN(list_, find_member_list(stop));
-    if (list_.is_lost) first_start_.emplace(config_, log_, waiting_);
+    if (list_.is_lost) bootstrap_.emplace(config_, log_, waiting_);
   }
-  if (first_start_) {
-    ASSIGN_OR_RETURN(list_, first_start_->run(stop));
+  if (bootstrap_) {
+    ASSIGN_OR_RETURN(list_, bootstrap_->run(stop));
   }
   if (list_.is_late) {
-    first_start_.reset();
+    bootstrap_.reset();
     config_.joins = true;
     return finish_start(stop);
   }
@@ -101,16 +102,16 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryPrefix)));
   if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryPrefix)), *lost);
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At
-  // the first start it is open already, and answers the members that have not founded the cluster yet.
-  if (!first_start_) RETURN_IF_ERROR(open_peer_port());
-  RETURN_IF_ERROR(open_storage(first_start_.has_value()));
+  // the first start it is open already, and answers the members that have not bootstrapped the cluster yet.
+  if (!bootstrap_) RETURN_IF_ERROR(open_peer_port());
+  RETURN_IF_ERROR(open_storage(bootstrap_.has_value()));
   opened_ = config_.directory->inodes();
   is_copy_ = config_.directory->files().has_file(config_.directory->copied_file());
   next_copy_warning_ = config_.now() + (kCopyWarningTimeouts * config_.election_timeout);
   held_directory_ = config_.directory->hold();
   RETURN_IF_ERROR(keep_earlier_promise(config_));
-  if (first_start_) {
-    first_start_.reset();
+  if (bootstrap_) {
+    bootstrap_.reset();
     probation_end_ = config_.now() + kProbation;
     RETURN_IF_ERROR(open_peer_port());
   }
@@ -132,11 +133,11 @@ Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
   if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
   if (identity) {
     ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
-    ASSIGN_OR_RETURN(auto founding, read_founding_file(*config_.directory));
+    ASSIGN_OR_RETURN(auto file, read_bootstrap_file(*config_.directory));
     // A repair may just have moved the state away. The members in the settings must not replace it.
     if (const RepairRecord& repair = repairs_.record(); repair.is_under_way && repair.owner == *identity)
       owner = {.cluster = identity->cluster, .self = NodeId(identity->member)};
-    return founding ? founded_member_list(std::move(*founding), *identity) : std::move(owner);
+    return file ? bootstrapped_member_list(std::move(*file), *identity) : std::move(owner);
   }
   if (config_.has_lost_data) return MemberList{.is_lost = true};
   const auto waiting = [this, logged = std::string()](const std::string& reason) mutable {
@@ -154,7 +155,7 @@ std::string Participant::own_file(const char* prefix) const {
 
 void Participant::stop_transport() {
   held_directory_.reset();
-  first_start_.reset();
+  bootstrap_.reset();
   if (transport_) transport_->stop();
 }
 
@@ -177,9 +178,9 @@ bool Participant::is_settled() const {
 
 Result<void> Participant::open_peer_port() {
   ASSIGN_OR_RETURN(auto options, transport_options(config_, list_, log_));
-  ASSIGN_OR_RETURN(const auto founding, read_founding_file(*config_.directory));
-  if (founding && founded_cluster(founding->state.founders) == list_.cluster)
-    founders_ = founding->state.founders;
+  ASSIGN_OR_RETURN(const auto file, read_bootstrap_file(*config_.directory));
+  if (file && cluster_id_of(file->state.bootstrappers) == list_.cluster)
+    bootstrappers_ = file->state.bootstrappers;
   options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
   options.is_removed = [this](NodeId id) { return replica_->was_removed(id); };
   options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
@@ -196,7 +197,7 @@ Result<void> Participant::open_peer_port() {
   return {};
 }
 
-/// Responds to a server that wants to join the cluster, or that has not founded one yet.
+/// Responds to a server that wants to join the cluster, or that has not bootstrapped one yet.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
   if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
   if (const auto nonce = decode_check_request(bytes);
@@ -211,10 +212,12 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
                                .may_replace = config_.replace_lost_members});
   }
   std::string listed = encode_member_list(config_.codec, list_.cluster, replica_->members());
-  const auto request = decode_founding_request(bytes);
+  const auto request = decode_bootstrap_request(bytes);
   if (!request) return respond(bytes) + listed;
-  return encode_founding_response(
-      {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
+  return encode_bootstrap_response(
+      {.report = {.cluster = list_.cluster,
+                  .sender = {.member = list_.self},
+                  .bootstrappers = bootstrappers_},
        .token = config_.joins ? "" : config_.token,  // a member that has joined may only have the default
        .member_list = std::move(listed),
        .replacement = request->replaces
@@ -256,14 +259,14 @@ bool Participant::knows_members() const {
 }
 
 /// Unless it knows_members(), a member may have missed that this server was removed from its cluster. It is
-/// only believed while nothing was written here. A cluster that was restored or recovered has no founders, so
-/// its former members cannot stop it.
+/// only believed while nothing was written here. A cluster that was restored or recovered has no
+/// bootstrappers, so its former members cannot stop it.
 void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted) {
   // A program may add its former peers again at once. They belong to the other cluster, so they never vote
   // here.
   const bool is_sought =
       is_current && wanted == list_.self && replica_->configuration().members.voters.size() == 1;
-  const bool is_alone = founders_.size() == 1 && (replica_->members().size() == 1 || is_sought);
+  const bool is_alone = bootstrappers_.size() == 1 && (replica_->members().size() == 1 || is_sought);
   const bool is_new = config_.now() < probation_end_;
   const bool is_believed = is_current ? is_new || wanted == list_.self : is_new && !replica_->has_data();
   if (is_alone && is_believed) former_cluster_ = cluster;

@@ -1,0 +1,3 @@
+kvd_module(raft_lifecycle COLD
+  SOURCES bootstrap.cc bootstrap_file.cc bootstrap_messages.cc bootstrap_protocol.cc join.cc participant.cc repairs.cc
+  LINKS raft_cluster raft_repair)

@@ -1,0 +1,102 @@
+#include "libraft/lifecycle/bootstrap_messages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "libraft/base/bytes.h"
+#include "libraft/cluster/member_list.h"
+
+namespace raft {
+namespace {
+
+constexpr std::uint8_t kBootstrapRequestFormat = 1;
+// A response begins with the same byte as a list of members, whose format is 1.
+constexpr std::uint8_t kBootstrapResponseFormat = 2;
+
+void write(ByteWriter& to, const Bootstrapper& bootstrapper) {
+  to.u64(bootstrapper.member.value());
+  to.u64(bootstrapper.nonce);
+}
+
+Bootstrapper read_bootstrapper(ByteReader& from) {
+  const NodeId member(from.u64());
+  return {member, from.u64()};
+}
+
+}  // namespace
+
+std::string encode_bootstrap_request(const BootstrapRequest& request) {
+  std::string bytes;
+  ByteWriter to(bytes);
+  to.u8(kBootstrapRequestFormat);
+  write(to, request.sender);
+  to.u64(request.ready);
+  to.u64(request.replaces.value_or(NodeId()).value());
+  return bytes;
+}
+
+std::optional<BootstrapRequest> decode_bootstrap_request(std::string_view bytes) {
+  ByteReader from(bytes);
+  if (from.u8() != kBootstrapRequestFormat) return std::nullopt;
+  BootstrapRequest request{.sender = read_bootstrapper(from), .ready = from.u64(), .replaces = {}};
+  if (const NodeId replaces(from.u64()); replaces != NodeId()) request.replaces = replaces;
+  return from.done() ? std::optional(request) : std::nullopt;
+}
+
+std::string encode_bootstrap_response(const BootstrapResponse& response) {
+  std::string bytes;
+  ByteWriter to(bytes);
+  to.u8(kBootstrapResponseFormat);
+  to.u64(response.report.cluster.value_or(0));
+  write(to, response.report.sender);
+  to.varint(response.report.bootstrappers.size());
+  for (const Bootstrapper& bootstrapper : response.report.bootstrappers) write(to, bootstrapper);
+  for (const std::string* text :
+       {&response.token, &response.initial_cluster, &response.member_list, &response.replacement}) {
+    to.bytes(*text);
+  }
+  if (response.imported_log) {
+    to.u64(response.imported_log->index.value());
+    to.u64(response.imported_log->term.value());
+  }
+  return bytes;
+}
+
+Result<BootstrapResponse> decode_bootstrap_response(std::string_view bytes) {
+  ByteReader from(bytes);
+  BootstrapResponse response;
+  const std::uint8_t format = from.u8();
+  if (format != kBootstrapResponseFormat) {
+    return fail(ErrorCode::kMismatch, "response", "unknown format " + std::to_string(format));
+  }
+  if (const std::uint64_t cluster = from.u64(); cluster != 0) response.report.cluster = cluster;
+  response.report.sender = read_bootstrapper(from);
+  const std::uint64_t count = from.varint();
+  if (count > kMembersMax) from.reject();
+  for (std::uint64_t i = 0; i < count && from.ok(); ++i)
+    response.report.bootstrappers.push_back(read_bootstrapper(from));
+  response.token = from.bytes();
+  response.initial_cluster = from.bytes();
+  response.member_list = from.bytes();
+  response.replacement = from.bytes();
+  if (!from.rest().empty()) response.imported_log = {Index(from.u64()), Term(from.u64())};
+  if (!from.done() || !std::ranges::is_sorted(response.report.bootstrappers))
+    return fail(ErrorCode::kCorruption, "response", "malformed");
+  return response;
+}
+
+std::string respond_without_replica(const MemberCodec& codec, std::uint64_t cluster,
+                                    const std::vector<MemberInfo>& members, std::string_view request,
+                                    const std::string& reason) {
+  if (decode_join_request(request)) {
+    MemberList list{.cluster = cluster, .members = members, .is_current = false};
+    for (const MemberInfo& member : members) list.voters.push_back(member.id);
+    return encode_join_response(codec, list);
+  }
+  std::string listed = encode_member_list(codec, cluster, members);
+  if (!decode_bootstrap_request(request)) return listed;
+  return encode_bootstrap_response(
+      {.report = {.cluster = cluster}, .member_list = std::move(listed), .replacement = reason});
+}
+
+}  // namespace raft

@@ -7,6 +7,8 @@
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
+#include "libraft/cluster/peer_poll.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/core/describe.h"
 
 namespace kv::member {
@@ -68,19 +70,17 @@ struct PeerAccess {
 std::map<std::string, PeerAccess> ask_for_access(const raft::ClusterConfig& config, std::uint64_t cluster,
                                                  const std::vector<std::string>& peer_urls) {
   std::map<std::string, PeerAccess> answers;
-  raft::MemberListQuery query(config, std::string(kAccessRequest));
-  if (peer_urls.empty() || !query.ask(peer_urls)) return answers;
-  const auto deadline = config.now() + raft::scaled(config, std::chrono::seconds(2));
-  while (!query.is_done() && config.now() < deadline) {
-    const auto response = query.next(std::chrono::ceil<std::chrono::milliseconds>(deadline - config.now()));
-    const std::size_t at = kAccessRequest.size();
-    if (!response || !response->bytes.starts_with(kAccessRequest) || response->bytes.size() < at + 2)
-      continue;
-    const std::string_view bytes = response->bytes;
-    const auto list = raft::decode_member_list(member_codec(), bytes.substr(at + 2));
+  const auto add = [&](const raft::PeerPoll::Response& response) {
+    const auto body =
+        response.bytes ? response_body(raft::PeerRequest::kAccess, *response.bytes) : std::nullopt;
+    if (!body || body->size() < 2) return false;
+    const auto list = raft::decode_member_list(member_codec(), body->substr(2));
     if (list && list->cluster == cluster)
-      answers[response->url] = {.has_login = bytes[at] != 0, .is_open = bytes[at + 1] != 0};
-  }
+      answers[response.peer] = {.has_login = (*body)[0] != 0, .is_open = (*body)[1] != 0};
+    return false;
+  };
+  ask_peers(config, peer_urls, encode_request(raft::PeerRequest::kAccess), add,
+            raft::scaled(config, std::chrono::seconds(2)));
   return answers;
 }
 
@@ -113,7 +113,7 @@ raft::Result<void> check_ports_protect(const Config& config, bool has_login, boo
 }
 
 std::string encode_access(const Config& config, bool has_login) {
-  return std::string(kAccessRequest) + static_cast<char>(has_login) +
+  return response_tag(raft::PeerRequest::kAccess) + static_cast<char>(has_login) +
          static_cast<char>(open_peer_url(config).has_value());
 }
 

@@ -30,8 +30,7 @@ std::optional<Url> open_peer_url(const Config& config);
 /// for. `has_login`: authentication is enabled. `is_new`: this member is about to bootstrap a cluster.
 raft::Result<void> check_ports_protect(const Config& config, bool has_login, bool is_new = false);
 
-/// The request and the beginning of the response (FORMAT.md).
-inline constexpr std::string_view kAccessRequest = "access";
+/// The response to raft::PeerRequest::kAccess is this, followed by the list of members.
 std::string encode_access(const Config& config, bool has_login);
 
 /// For a member that joins `cluster`, and so has no state yet. Asks the peers in the settings.

@@ -10,6 +10,8 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
+#include "libraft/cluster/peer_poll.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/directory/file_system.h"
 
@@ -107,7 +109,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
 }
 
 std::string encode_formats(std::uint32_t command_version) {
-  std::string bytes(kFormatsRequest);
+  std::string bytes = response_tag(raft::PeerRequest::kFormats);
   raft::ByteWriter writer(bytes);
   writer.u32(command_version);
   writer.u8(0);
@@ -115,8 +117,9 @@ std::string encode_formats(std::uint32_t command_version) {
 }
 
 std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster) {
-  if (!response.starts_with(kFormatsRequest)) return std::nullopt;
-  raft::ByteReader reader(response.substr(kFormatsRequest.size()));
+  const auto body = response_body(raft::PeerRequest::kFormats, response);
+  if (!body) return std::nullopt;
+  raft::ByteReader reader(*body);
   const std::uint32_t version = reader.u32();
   static_cast<void>(reader.u8());
   const auto list = raft::decode_member_list(member_codec(), reader.rest());
@@ -124,15 +127,13 @@ std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint
 }
 
 std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
-  raft::MemberListQuery query(config, std::string(kFormatsRequest));
-  const auto urls = raft::urls_to_dial(config, raft::peer_urls_in_settings(config));
-  if (!urls || !query.ask(texts(*urls))) return std::nullopt;
-  while (!query.is_done()) {
-    const auto response = query.next(request_timeout(config));
-    if (const auto formats = response ? decode_formats(response->bytes, cluster) : std::nullopt)
-      return formats;
-  }
-  return std::nullopt;
+  std::optional<std::uint32_t> version;
+  ask_peers(config, urls_to_ask(config, peer_urls_in_settings(config)),
+            encode_request(raft::PeerRequest::kFormats), [&](const raft::PeerPoll::Response& response) {
+              version = decode_formats(response.bytes.value_or(""), cluster);
+              return version.has_value();
+            });
+  return version;
 }
 
 }  // namespace kv::member

@@ -25,9 +25,8 @@ raft::MemberCodec member_codec();
 
 raft::ClusterConfig make_cluster_config(const Config& config);
 
-/// Asks for the command version of the cluster, which a new member has to know before it stores anything.
-inline constexpr std::string_view kFormatsRequest = "\x04";
-/// The response is this, followed by the list of members.
+/// A new member has to know the command version of the cluster before it stores anything. The response to
+/// raft::PeerRequest::kFormats is this, followed by the list of members.
 std::string encode_formats(std::uint32_t command_version);
 /// Returns the command version in `response`, or nothing unless the sender is a member of `cluster` and has a
 /// state.

@@ -140,10 +140,9 @@ void Participant::stop() {
   stop_transport();
 }
 
-std::string Participant::respond(std::string_view request) const {
-  if (request == kAccessRequest) return encode_access(config_, machine().auth_enabled());
-  if (request == kRestoreRequest) return restore_response_;
-  if (request != kFormatsRequest) return "";
+std::string Participant::respond(raft::PeerRequest request) const {
+  if (request == raft::PeerRequest::kAccess) return encode_access(config_, machine().auth_enabled());
+  if (request == raft::PeerRequest::kRestore) return restore_response_;
   return encode_formats(machine().command_version());
 }
 

@@ -63,7 +63,7 @@ class Participant final : public raft::Participant {
   raft::Result<void> open_storage(bool is_new) override;
   bool has_new_urls() const override { return !last_start_.peer_urls.replaces.empty(); }
   raft::Result<raft::RunningReplica*> start_replica() override;
-  std::string respond(std::string_view request) const override;
+  std::string respond(raft::PeerRequest request) const override;
   raft::Soundness soundness() const override;
   bool is_whole() const override;
 

@@ -21,6 +21,8 @@
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
+#include "libraft/cluster/peer_poll.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/fail_stop_env.h"
@@ -181,7 +183,7 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
 /// Asks a member for a read that its leader confirms, for long enough that an election can end.
 bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
   const raft::ClusterConfig cluster = make_cluster_config(config);
-  raft::MemberListQuery query(cluster, raft::encode_join_request(config.environment.random()));
+  raft::PeerPoll query(cluster, encode_request(raft::PeerRequest::kJoin, config.environment.random()));
   const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
   if (!urls) return false;
   // The time counts from the first attempt, and again from the first list, whose request only begins the
@@ -205,19 +207,20 @@ bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
 std::set<raft::NodeId> find_running(const Config& config, std::uint64_t cluster_id,
                                     const std::vector<kv::MemberInfo>& members) {
   const raft::ClusterConfig cluster = make_cluster_config(config);
-  raft::MemberListQuery query(cluster);
   std::multimap<std::string, raft::NodeId> asked;  // a successor has the URLs of the member that it replaces
+  std::vector<std::string> urls;
   for (const kv::MemberInfo& member : members) {
-    const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
-    if (!urls || !query.ask(texts(*urls))) continue;
-    for (const std::string& url : texts(*urls)) asked.emplace(url, member.id);
+    for (const std::string& url : urls_to_ask(cluster, member.peer_urls)) {
+      asked.emplace(url, member.id);
+      urls.push_back(url);
+    }
   }
   std::set<raft::NodeId> running;
-  while (!query.is_done() && running.size() < members.size()) {
-    const auto response = query.next(request_timeout(cluster));
-    if (!response || !response->list || response->list->cluster != cluster_id) continue;
-    for (auto [one, end] = asked.equal_range(response->url); one != end; ++one) running.insert(one->second);
-  }
+  ask_peers(cluster, urls, encode_request(raft::PeerRequest::kMembers), [&](const auto& response) {
+    if (!response.list || response.list->cluster != cluster_id) return false;
+    for (auto [one, end] = asked.equal_range(response.peer); one != end; ++one) running.insert(one->second);
+    return running.size() == members.size();
+  });
   return running;
 }
 

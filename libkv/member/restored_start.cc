@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <ranges>
 #include <utility>
 
 #include "libkv/backup/catalog.h"
@@ -17,9 +17,10 @@
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
-#include "libraft/base/escape.h"
 #include "libraft/base/format.h"
 #include "libraft/base/text_record.h"
+#include "libraft/cluster/peer_poll.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/disk/fail_stop_env.h"
@@ -33,14 +34,14 @@ namespace {
 using raft::ErrorCode;
 using raft::fail;
 using raft::format_hex;
+using raft::PeerRequest;
 
 /// The interval between requests to a member that is at its first start too, and to any other.
-constexpr std::chrono::milliseconds kDrawInterval{50};
+constexpr std::chrono::milliseconds kBootstrapInterval{50};
 constexpr std::chrono::milliseconds kSearchInterval{500};
 /// How long a member that may have bootstrapped the cluster must be silent before the others go on without
 /// it.
 constexpr std::chrono::seconds kBootstrapperSilenceMax{20};
-constexpr std::chrono::seconds kDrawLogInterval{10};
 
 raft::Result<RestoreRecord> decode_restore_record(std::string_view text) {
   const raft::TextRecord lines(text);
@@ -85,9 +86,6 @@ class RestoredBootstrap {
 
   struct Peer {
     raft::NodeId id;
-    std::vector<Url> urls;
-    std::size_t failures = 0;  // after each, its next URL is tried
-    Clock::time_point ask_at;  // the maximum while a request is pending
     Clock::time_point heard_at;
     bool is_bootstrapping = false;  // according to its last response
     bool asks_leader = false;       // the next request is for a list of members that the leader has confirmed
@@ -96,8 +94,10 @@ class RestoredBootstrap {
 
   void begin_protocol(raft::Bootstrappers ready_for);
   raft::Result<void> store();
-  void ask_peers();
-  std::string on_response(Peer& peer, std::string_view bytes, bool has_asked_leader);
+  raft::Result<bool> advance();
+  [[nodiscard]] std::string request_for(const std::string& urls) const;
+  void on_response(const raft::PeerPoll::Response& response);
+  std::string on_record(Peer& peer, std::string_view bytes, bool has_asked_leader);
   std::string on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader);
   std::string respond(std::string_view request);
   [[nodiscard]] bool is_listed(const Peer& peer) const {
@@ -114,12 +114,13 @@ class RestoredBootstrap {
   std::optional<raft::BootstrapProtocol> protocol_;
   std::map<raft::Bootstrapper, std::int64_t> proposals_;  // of a bootstrapper that was faster: the result
   bool is_late_ = false;
-  std::list<Peer> peers_;  // requests refer to them
+  std::map<std::string, Peer> peers_;  // by their URLs
+  const Clock::time_point all_are_due_ = config_.now() + scaled(config_, config_.wait_for_all);
 
   std::mutex mutex_;  // guards changes of the following member, which the thread of the transport reads
   RestoreRecord record_;
 
-  std::unique_ptr<raft::MemberListClient> client_;
+  raft::PeerPoll poll_{config_, [this](const std::string& urls) { return request_for(urls); }};
   std::unique_ptr<raft::PeerTransport> transport_;  // last, because its thread uses the other members
 };
 
@@ -127,15 +128,17 @@ raft::Result<void> RestoredBootstrap::open() {
   for (const MemberInfo& member : members_) {
     if (member.id == self_.member) continue;
     ASSIGN_OR_RETURN(auto urls, raft::urls_to_dial(config_, member.peer_urls));
-    if (!urls.empty())
-      peers_.push_back({.id = member.id, .urls = std::move(urls), .heard_at = config_.now()});
+    if (urls.empty()) continue;
+    const std::string name = raft::comma_list(texts(urls));
+    peers_[name] = {.id = member.id, .heard_at = config_.now()};
+    poll_.add(name, std::move(urls));
   }
   begin_protocol(record_.bootstrappers);
   if (members_.size() == 1) return {};
   ASSIGN_OR_RETURN(auto options, raft::transport_options(config_, {.self = self_.member}, log_));
   options.member_list = [this](std::string_view request) { return respond(request); };
   options.verify_peer_hosts = false;  // as in raft::Bootstrap: only responses are believed
-  ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
+  RETURN_IF_ERROR(poll_.open());
   ASSIGN_OR_RETURN(transport_, raft::bind_peer_port(config_, std::move(options)));
   // With another nonce after a crash, this member would not be found among the bootstrappers.
   RETURN_IF_ERROR(store());
@@ -149,31 +152,32 @@ void RestoredBootstrap::begin_protocol(raft::Bootstrappers ready_for) {
 }
 
 raft::Result<std::optional<RestoreRecord>> RestoredBootstrap::run(const std::stop_token& stop) {
-  const auto all_are_due = config_.now() + scaled(config_, config_.wait_for_all);
-  auto log_at = all_are_due;
-  while (!protocol_->cluster()) {
-    if (is_late_) return std::nullopt;
-    const std::string text = raft::printable(waits_for());  // has text from other members
-    if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, text);
-    progress_.waiting(text);
+  const raft::PeerPoll::Wait steps{.is_over = [this] { return advance(); },
+                                   .on_response = [this](const auto& response) { on_response(response); },
+                                   .reason = [this] { return waits_for(); },
+                                   .interval = kBootstrapInterval,
+                                   .quiet_time = scaled(config_, config_.wait_for_all) + kSearchInterval};
+  RETURN_IF_ERROR(poll_.wait(steps, progress_.waiting, log_, stop));
+  return record_.is_complete ? std::optional(record_) : std::nullopt;
+}
+
+/// Returns whether the cluster is bootstrapped, with or without this member.
+raft::Result<bool> RestoredBootstrap::advance() {
+  if (!protocol_->cluster()) {
+    if (is_late_) return true;
     const auto now = config_.now();
-    if (now >= log_at + kSearchInterval) {
-      log_event(log_, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
-      log_at = now + kDrawLogInterval;
-    }
     const auto is_gone = [&](const Peer& peer) {
       return is_listed(peer) && !peer.is_bootstrapping && now - peer.heard_at > kBootstrapperSilenceMax;
     };
-    // With a chosen ID, a bootstrapper that returns would be accepted, although it has drawn another
-    // revision.
+    // With a chosen ID, a member that returns would be accepted, although it has drawn another revision.
     const bool may_give_up = !record_.keeps_cluster || record_.keeps_revision;
-    if (may_give_up && std::ranges::any_of(peers_, is_gone)) begin_protocol({});
-    if (now >= all_are_due) protocol_->accept((members_.size() / 2) + 1);
-    if (protocol_->state().bootstrappers != record_.bootstrappers) RETURN_IF_ERROR(store());
-    if (!protocol_->cluster()) ask_peers();
+    if (may_give_up && std::ranges::any_of(std::views::values(peers_), is_gone)) begin_protocol({});
+    if (now >= all_are_due_) protocol_->accept((members_.size() / 2) + 1);
   }
-  if (!record_.is_complete) RETURN_IF_ERROR(store());
-  return record_;
+  if (protocol_->state().bootstrappers != record_.bootstrappers ||
+      protocol_->cluster().has_value() != record_.is_complete)
+    RETURN_IF_ERROR(store());
+  return record_.is_complete;
 }
 
 /// Makes the state of the bootstrap durable, and only then tells the other members.
@@ -195,35 +199,32 @@ raft::Result<void> RestoredBootstrap::store() {
 void RestoredBootstrap::inform_others() {
   const auto until = config_.now() + scaled(config_, config_.wait_for_all);
   const auto is_waiting = [this](const Peer& peer) { return is_listed(peer) && peer.is_bootstrapping; };
-  while (config_.now() < until && std::ranges::any_of(peers_, is_waiting)) ask_peers();
+  while (config_.now() < until && std::ranges::any_of(std::views::values(peers_), is_waiting)) {
+    if (const auto response = poll_.next(kBootstrapInterval)) on_response(*response);
+  }
 }
 
-/// One request to each member at a time, as raft::BootstrapProtocol requires.
-void RestoredBootstrap::ask_peers() {
-  for (Peer& peer : peers_) {
-    if (peer.ask_at > config_.now()) continue;
-    peer.ask_at = Clock::time_point::max();
-    const auto done = [this, &peer](const raft::Result<std::string>& bytes) {
-      const bool has_asked_leader = std::exchange(peer.asks_leader, false);
-      peer.is_bootstrapping = false;
-      peer.problem = bytes ? on_response(peer, *bytes, has_asked_leader) : bytes.error().what;
-      if (!peer.is_bootstrapping) protocol_->on_silence(peer.id);
-      if (!bytes) ++peer.failures;
-      peer.ask_at = config_.now() + (peer.is_bootstrapping ? kDrawInterval : kSearchInterval);
-    };
-    client_->request_url(
-        peer.urls[peer.failures % peer.urls.size()],
-        peer.asks_leader ? raft::encode_join_request(join_nonce_) : std::string(kRestoreRequest),
-        request_timeout(config_), done);
-  }
-  client_->run_until(config_.now() + kDrawInterval);
+std::string RestoredBootstrap::request_for(const std::string& urls) const {
+  return peers_.at(urls).asks_leader ? encode_request(PeerRequest::kJoin, join_nonce_)
+                                     : encode_request(PeerRequest::kRestore);
+}
+
+void RestoredBootstrap::on_response(const raft::PeerPoll::Response& response) {
+  Peer& peer = peers_.at(response.peer);
+  const bool has_asked_leader = std::exchange(peer.asks_leader, false);
+  peer.is_bootstrapping = false;
+  peer.problem =
+      response.bytes ? on_record(peer, *response.bytes, has_asked_leader) : response.bytes.error().what;
+  if (!peer.is_bootstrapping) protocol_->on_silence(peer.id);
+  poll_.ask_again(response.peer,
+                  config_.now() + (peer.is_bootstrapping ? kBootstrapInterval : kSearchInterval));
 }
 
 /// Returns why the member does not help to bootstrap the cluster, or an empty string.
-std::string RestoredBootstrap::on_response(Peer& peer, std::string_view bytes, bool has_asked_leader) {
+std::string RestoredBootstrap::on_record(Peer& peer, std::string_view bytes, bool has_asked_leader) {
   std::optional<RestoreRecord> other;
-  if (bytes.starts_with(kRestoreRequest)) {
-    raft::ByteReader reader(bytes.substr(kRestoreRequest.size()));
+  if (const auto body = response_body(PeerRequest::kRestore, bytes)) {
+    raft::ByteReader reader(*body);
     if (auto decoded = decode_restore_record(reader.bytes())) other = std::move(*decoded);
     bytes = reader.rest();
   }
@@ -268,15 +269,16 @@ std::string RestoredBootstrap::on_cluster(Peer& peer, const MemberList& list, bo
 /// cluster.
 std::string RestoredBootstrap::respond(std::string_view request) {
   const std::lock_guard lock(mutex_);
-  const std::string before = request == kRestoreRequest ? encode_restore_response(record_) : "";
+  const bool asks_for_record = raft::decode_request(request).kind == PeerRequest::kRestore;
+  const std::string before = asks_for_record ? encode_restore_response(record_) : "";
   return before + raft::respond_without_replica(config_.codec, record_.cluster(), members_, request,
                                                 "a majority of the restored members has yet to start");
 }
 
 std::string RestoredBootstrap::waits_for() const {
   std::string text = "waiting for a majority of the restored members";
-  for (const Peer& peer : peers_) {
-    if (!peer.problem.empty()) text += "; " + raft::comma_list(texts(peer.urls)) + " (" + peer.problem + ")";
+  for (const auto& [urls, peer] : peers_) {
+    if (!peer.problem.empty()) text += raft::formatted("; {} ({})", urls, peer.problem);
   }
   return text;
 }
@@ -322,7 +324,7 @@ raft::Result<std::optional<RestoreRecord>> read_restore_record(const MemberFiles
 }
 
 std::string encode_restore_response(const RestoreRecord& record) {
-  std::string bytes(kRestoreRequest);
+  std::string bytes = response_tag(PeerRequest::kRestore);
   raft::ByteWriter(bytes).bytes(encode_restore_record(record));
   return bytes;
 }

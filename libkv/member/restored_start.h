@@ -49,9 +49,7 @@ KV_EXPORT std::string encode_restore_record(const RestoreRecord& record);
 /// Returns nothing if the directory has no such record. Errors: kCorruption, kMismatch (a later format), kIo.
 raft::Result<std::optional<RestoreRecord>> read_restore_record(const MemberFiles& member);
 
-/// Asks for the record of a restored member.
-inline constexpr std::string_view kRestoreRequest = "\x07";
-/// The response is this, followed by the list of members.
+/// The response to raft::PeerRequest::kRestore is this, followed by the list of members.
 std::string encode_restore_response(const RestoreRecord& record);
 
 /// Returns by how much a restore at the time `now`, in milliseconds since 1970, increases `revision`. A later

@@ -1,20 +1,12 @@
 #include "libraft/cluster/member_list.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "libraft/base/bytes.h"
-#include "libraft/cluster/peer_schemes.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/core/membership.h"
-#include "libraft/net/member_list.h"
 
 namespace raft {
-namespace {
-
-constexpr std::uint8_t kMemberListFormat = 1;
-constexpr std::uint8_t kJoinFormat = 3;  // of the request and of its response
-
-}  // namespace
 
 MemberList initial_member_list(const ClusterConfig& config) {
   MemberList member_list{.is_initial_member = true};
@@ -29,38 +21,10 @@ MemberList initial_member_list(const ClusterConfig& config) {
   return member_list;
 }
 
-Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_urls) {
-  if (!client_) {
-    ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
-  }
-  for (const std::string& text : peer_urls) {
-    ASSIGN_OR_RETURN(const Url url, parse_url(text));
-    if (!asked_.insert(text).second) continue;
-    client_->request_url(
-        url, request_, request_timeout(config_), [this, text](const Result<std::string>& bytes) {
-          responses_.push_back(
-              {.url = text,
-               .list = bytes ? decode_member_list(config_.codec, *bytes) : fail(bytes.error()),
-               .bytes = bytes.value_or("")});
-        });
-  }
-  return {};
-}
-
-std::optional<MemberListQuery::Response> MemberListQuery::next(std::chrono::milliseconds limit) {
-  if (responses_.empty()) client_->run_until(config_.now() + limit);
-  if (responses_.empty()) return std::nullopt;
-  Response response = std::move(responses_.front());
-  responses_.pop_front();
-  asked_.erase(response.url);
-  return response;
-}
-
 std::string encode_member_list(const MemberCodec& codec, std::uint64_t cluster,
                                const std::vector<MemberInfo>& members) {
-  std::string bytes;
+  std::string bytes = response_tag(PeerRequest::kMembers);
   ByteWriter writer(bytes);
-  writer.u8(kMemberListFormat);
   writer.u64(cluster);
   writer.varint(members.size());
   for (const MemberInfo& member : members) {
@@ -71,25 +35,9 @@ std::string encode_member_list(const MemberCodec& codec, std::uint64_t cluster,
   return bytes;
 }
 
-std::string encode_join_request(std::uint64_t nonce) {
-  std::string bytes;
-  ByteWriter writer(bytes);
-  writer.u8(kJoinFormat);
-  writer.u64(nonce);
-  return bytes;
-}
-
-std::optional<std::uint64_t> decode_join_request(std::string_view bytes) {
-  ByteReader reader(bytes);
-  const std::uint8_t format = reader.u8();
-  const std::uint64_t nonce = reader.u64();
-  return format == kJoinFormat && reader.done() ? std::optional(nonce) : std::nullopt;
-}
-
 std::string encode_join_response(const MemberCodec& codec, const MemberList& list) {
-  std::string bytes;
+  std::string bytes = response_tag(PeerRequest::kJoin);
   ByteWriter writer(bytes);
-  writer.u8(kJoinFormat);
   writer.u8(list.is_current ? 1 : 0);
   writer.varint(list.voters.size());
   for (const NodeId id : list.voters) writer.u64(id.value());
@@ -97,19 +45,20 @@ std::string encode_join_response(const MemberCodec& codec, const MemberList& lis
 }
 
 Result<MemberList> decode_member_list(const MemberCodec& codec, std::string_view bytes) {
-  ByteReader reader(bytes);
   MemberList member_list;
-  std::uint8_t format = reader.u8();
-  if (format == kJoinFormat) {
+  if (const auto body = response_body(PeerRequest::kJoin, bytes)) {
+    ByteReader reader(*body);
     member_list.is_current = reader.u8() == 1;
     const std::uint64_t voters = reader.varint();
     if (voters > kMembersMax) reader.reject();
     for (std::uint64_t i = 0; i < voters && reader.ok(); ++i) member_list.voters.emplace_back(reader.u64());
-    format = reader.u8();
+    bytes = reader.ok() ? reader.rest() : std::string_view();
   }
-  if (reader.ok() && format != kMemberListFormat) {
-    return fail(ErrorCode::kMismatch, "member list", "unknown format " + std::to_string(format));
-  }
+  const auto body = response_body(PeerRequest::kMembers, bytes);
+  if (!body && !bytes.empty())
+    return fail(ErrorCode::kMismatch, "member list",
+                "unknown format " + std::to_string(ByteReader(bytes).u8()));
+  ByteReader reader(body.value_or(""));
   member_list.cluster = reader.u64();
   const std::uint64_t count = reader.varint();
   if (count > kMembersMax) reader.reject();
@@ -129,18 +78,6 @@ std::vector<std::string> peer_urls_in_settings(const ClusterConfig& config) {
     if (name != config.name && !config.join_token) all.insert(all.end(), urls.begin(), urls.end());
   }
   return all;
-}
-
-bool any_member_list(const ClusterConfig& config, const std::vector<std::string>& peer_urls,
-                     const std::function<bool(const MemberList&)>& fits) {
-  MemberListQuery query(config);
-  const auto urls = urls_to_dial(config, peer_urls);
-  if (!urls || !query.ask(texts(*urls))) return false;
-  while (!query.is_done()) {
-    const auto response = query.next(request_timeout(config));
-    if (response && response->list && fits(*response->list)) return true;
-  }
-  return false;
 }
 
 }  // namespace raft

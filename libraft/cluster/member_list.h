@@ -1,13 +1,9 @@
-// Finds out which members the cluster has, and which of them this is, before anything is opened.
+// The members of a cluster, as a starting member knows them and as members send them to each other.
 #pragma once
 
 #include <cstdint>
-#include <deque>
-#include <optional>
-#include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "libraft/base/result.h"
@@ -37,56 +33,18 @@ struct MemberList {
   std::vector<NodeId> voters = {};  ///< only in a response: those of the committed configuration
 };
 
-/// Encodes the response to a MemberListClient (libraft/net/member_list.h): the cluster and its members.
+/// Encodes the response to PeerRequest::kMembers.
 RAFT_EXPORT std::string encode_member_list(const MemberCodec& codec, std::uint64_t cluster,
                                            const std::vector<MemberInfo>& members);
-/// The request of a server that joins. It repeats it, with the same random `nonce`, until a response is
-/// current.
-RAFT_EXPORT std::string encode_join_request(std::uint64_t nonce);
-/// Returns the nonce, or nothing for other requests.
-std::optional<std::uint64_t> decode_join_request(std::string_view bytes);
+/// Encodes the response to PeerRequest::kJoin.
 std::string encode_join_response(const MemberCodec& codec, const MemberList& list);
 /// Decodes both kinds of responses. A plain list counts as current.
 /// Returns kCorruption for invalid data, and kMismatch for a newer format. `self` and `is_initial_member` are
 /// not part of the encoding.
 RAFT_EXPORT Result<MemberList> decode_member_list(const MemberCodec& codec, std::string_view bytes);
 
-/// Asks several members for the list of members at the same time, so that one that is silent, or whose name
-/// is slow to resolve, does not delay the others. Used by one thread.
-class RAFT_EXPORT MemberListQuery {
- public:
-  struct Response {
-    std::string url;
-    Result<MemberList> list;
-    std::string bytes;  ///< as received, for a request of the program
-  };
-
-  /// `config` must exist longer than this object.
-  explicit MemberListQuery(const ClusterConfig& config, std::string request = "")
-      : config_(config), request_(std::move(request)) {}
-
-  /// Asks those members that are not being asked already. Each request gets one response within
-  /// request_timeout(), at least an error.
-  Result<void> ask(const std::vector<std::string>& peer_urls);
-  /// Returns the next response, or nothing if none arrives within `limit`. Only after ask() has succeeded.
-  std::optional<Response> next(std::chrono::milliseconds limit);
-  /// Whether next() has returned all responses.
-  [[nodiscard]] bool is_done() const { return asked_.empty(); }
-
- private:
-  const ClusterConfig& config_;
-  const std::string request_;
-  std::set<std::string> asked_;
-  std::deque<Response> responses_;
-  std::unique_ptr<MemberListClient> client_;  // last, because its requests refer to this object
-};
-
 /// Returns the addresses of the other members in the settings.
 RAFT_EXPORT std::vector<std::string> peer_urls_in_settings(const ClusterConfig& config);
-
-/// Whether a server at one of the `peer_urls` responds with a list that `fits`.
-RAFT_EXPORT bool any_member_list(const ClusterConfig& config, const std::vector<std::string>& peer_urls,
-                                 const std::function<bool(const MemberList&)>& fits);
 
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 RAFT_EXPORT MemberList initial_member_list(const ClusterConfig& config);

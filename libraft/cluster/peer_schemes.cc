@@ -27,6 +27,15 @@ Result<std::vector<Url>> urls_to_dial(const ClusterConfig& config,
   return urls;
 }
 
+std::vector<std::string> urls_to_ask(const ClusterConfig& config, const std::vector<std::string>& peer_urls) {
+  std::vector<std::string> all;
+  for (const std::string& text : peer_urls) {
+    for (const Url& url : urls_to_dial(config, {text}).value_or(std::vector<Url>()))
+      all.push_back(url.text());
+  }
+  return all;
+}
+
 std::vector<std::string> without_outdated_http(const ClusterConfig& config, std::vector<std::string> urls) {
   if (!listens_only_with_tls(config)) return urls;
   for (std::string& text : urls) {

@@ -14,6 +14,9 @@ namespace raft {
 /// changed to https at the same time, and their stored URLs may still say http.
 RAFT_EXPORT Result<std::vector<Url>> urls_to_dial(const ClusterConfig& config,
                                                   const std::vector<std::string>& peer_urls);
+/// The same as texts, for a PeerPoll. Leaves out those that are not valid.
+RAFT_EXPORT std::vector<std::string> urls_to_ask(const ClusterConfig& config,
+                                                 const std::vector<std::string>& peer_urls);
 
 /// For URLs from ClusterConfig::initial_cluster, which often still has those from before a change to https. A
 /// member that listens only on https uses https there, so that it believes nobody who has no certificate.

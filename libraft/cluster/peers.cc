@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libraft/base/url_spelling.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/membership/reconfiguration.h"
@@ -92,20 +93,18 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
     next_lookup_ = now + kLookupInterval;
     sought_.clear();
     std::vector<std::string> urls = without_outdated_http(config_, peer_urls_in_settings(config_));
-    for (const MemberInfo& member : known) {
-      if (const auto dialled = urls_to_dial(config_, config_.urls_of(member)))
-        add_missing(texts(*dialled), urls);
-    }
+    for (const MemberInfo& member : known) add_missing(urls_to_ask(config_, config_.urls_of(member)), urls);
     std::erase_if(urls, [this](const std::string& url) { return share_url({url}, texts(config_.own_urls)); });
-    static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
+    static_cast<void>(lookup_.emplace(config_, encode_request(PeerRequest::kMembers))
+                          .ask(urls));  // those before an error are enough
   }
   if (!lookup_ && now >= next_search_) seek_displaced(known, now);
   while (lookup_ && !lookup_->is_done()) {
     const auto response = lookup_->next(kLookupTime);
     if (!response) return;
     if (!response->list || response->list->cluster != cluster_) continue;
-    if (const auto displaced = sought_.find(response->url); displaced != sought_.end()) {
-      found(displaced->second, {response->url});
+    if (const auto displaced = sought_.find(response->peer); displaced != sought_.end()) {
+      found(displaced->second, {response->peer});
       continue;
     }
     const std::vector<MemberInfo>& listed = response->list->members;
@@ -134,7 +133,8 @@ void Peers::seek_displaced(const std::vector<MemberInfo>& known, Clock::time_poi
         urls.push_back(url);
     }
   }
-  if (!urls.empty() && !lookup_.emplace(config_).ask(urls)) lookup_.reset();
+  if (!urls.empty() && !lookup_.emplace(config_, encode_request(PeerRequest::kMembers)).ask(urls))
+    lookup_.reset();
 }
 
 void Peers::connect(const std::vector<MemberInfo>& members) {

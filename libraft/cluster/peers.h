@@ -14,6 +14,7 @@
 #include "libraft/base/log_event.h"
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_poll.h"
 #include "libraft/core/membership.h"
 #include "libraft/export.h"
 #include "libraft/net/asio_transport.h"
@@ -76,8 +77,8 @@ class RAFT_EXPORT Peers {
   Clock::time_point led_at_ = config_.now();  // when there last was a leader
   Clock::time_point next_lookup_;
   Clock::time_point next_search_ = config_.now() + kLookupInterval;
-  std::map<std::string, NodeId> sought_;   // by URL, if the lookup is that of seek_displaced()
-  std::optional<MemberListQuery> lookup_;  // while requests are in progress
+  std::map<std::string, NodeId> sought_;  // by URL, if the lookup is that of seek_displaced()
+  std::optional<PeerPoll> lookup_;        // while requests are in progress
 };
 
 }  // namespace raft

@@ -4,9 +4,10 @@
 #include <tuple>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/checksum.h"
-#include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
@@ -27,8 +28,6 @@ constexpr milliseconds kIntervalMin{10};
 /// Maximum number of entries in ImportedLog::newer. A member gets another one whenever it converts its data
 /// again.
 constexpr std::size_t kNewerMax = 1024;
-constexpr std::chrono::seconds kLogInterval{10};
-constexpr std::chrono::seconds kLogIntervalMin{1};
 
 /// The cluster_id_of() of those for which a member is ready; 0 if it is not ready.
 std::uint64_t ready_for(const Bootstrappers& bootstrappers) {
@@ -75,7 +74,7 @@ bool Bootstrap::is_due(const ClusterConfig& config) {
   return !config.joins && !config.directory->has(kIdentityFile);
 }
 
-Bootstrap::Bootstrap(const ClusterConfig& config, LogSink log, Progress waiting,
+Bootstrap::Bootstrap(const ClusterConfig& config, LogSink log, WaitingSink waiting,
                      std::optional<ImportedLog> imported)
     : config_(config),
       log_(std::move(log)),
@@ -99,7 +98,7 @@ Result<void> Bootstrap::open() {
   options.verify_peer_hosts = false;
   ASSIGN_OR_RETURN(auto transport, bind_peer_port(config_, std::move(options)));
   RETURN_IF_ERROR(config_.directory->prepare());
-  ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
+  RETURN_IF_ERROR(poll_.open());
 
   const std::uint64_t options_hash = checksum(token_ + " " + config_.initial_cluster_text);
   // If the file is all that is left of a member, its nonce would let that member vote again.
@@ -131,43 +130,56 @@ Result<void> Bootstrap::open() {
 
 void Bootstrap::add_peer(const std::string& name, const std::vector<std::string>& urls,
                          std::optional<NodeId> member) {
-  Peer peer{.name = name, .urls = sorted(urls), .endpoints = {}, .member = member};
-  if (auto parsed = parse_urls(comma_list(peer.urls))) peer.endpoints = std::move(*parsed);
-  const bool known =
-      std::ranges::any_of(peers_, [&](const Peer& other) { return same_urls(other.urls, peer.urls); });
-  if (!known && !peer.endpoints.empty() && peers_.size() < kMembersMax) peers_.push_back(std::move(peer));
+  const std::string key = comma_list(sorted(urls));
+  auto parsed = parse_urls(key);
+  const bool is_known =
+      std::ranges::any_of(peers_, [&](const Peer& other) { return same_urls(other.urls, urls); });
+  if (is_known || !parsed || peers_.size() >= kMembersMax) return;
+  peers_.push_back({.key = key, .name = name, .urls = sorted(urls), .member = member});
+  poll_.add(key, std::move(*parsed));
+}
+
+/// A member that lists no others may still have had peers. They need time to connect, and to tell it so.
+void Bootstrap::await_former_peers() const {
+  // Members on other machines cannot have had a peer with one of these addresses.
+  const auto is_local = [](const Url& url) {
+    const std::string host = canonical_url(url).host;
+    return host == "localhost" || host == "127.0.0.1" || host == "::1";
+  };
+  if (!std::ranges::all_of(config_.own_urls, is_local)) {
+    config_.sleep(scaled(config_, 2 * TransportLimits().reconnect_delay_max));
+  } else if (config_.awaits_local_peers) {
+    config_.sleep(2 * config_.limits.reconnect_delay_max);
+  }
+}
+
+/// Returns whether this member has found its place.
+Result<bool> Bootstrap::advance() {
+  if (is_alone() && former_cluster_ != 0)
+    return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
+  // During an import, clients wait, so those that do not respond at once are added later.
+  if (may_bootstrap() && config_.bootstrap_expect > 0 &&
+      (imported_ || config_.now() - started_ >= scaled(config_, config_.wait_for_all)))
+    protocol_->accept(config_.bootstrap_expect);
+  RETURN_IF_ERROR(store());
+  ask_changed_peers();
+  return protocol_->cluster() || joined_;
 }
 
 Result<MemberList> Bootstrap::run(const std::stop_token& stop) {
   RETURN_IF_ERROR(open());
-  const std::stop_callback wake_at_stop(stop, [this] { client_->wake(); });
-  const bool is_alone = initial_.members.size() == 1 && !config_.joins && !imported_;
-  if (is_alone) {
-    // Members on other machines cannot have had a peer with one of these addresses.
-    const auto is_local = [](const Url& url) {
-      const std::string host = canonical_url(url).host;
-      return host == "localhost" || host == "127.0.0.1" || host == "::1";
-    };
-    if (!std::ranges::all_of(config_.own_urls, is_local)) {
-      config_.sleep(scaled(config_, 2 * TransportLimits().reconnect_delay_max));
-    } else if (config_.awaits_local_peers) {
-      config_.sleep(2 * config_.limits.reconnect_delay_max);
-    }
-  }
-  for (;;) {
-    if (is_alone && former_cluster_ != 0)
-      return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
-    if (protocol_->cluster() || joined_) break;
-    if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, waits_for());
-    // During an import, clients wait, so those that do not respond at once are added later.
-    if (may_bootstrap() && config_.bootstrap_expect > 0 &&
-        (imported_ || config_.now() - started_ >= scaled(config_, config_.wait_for_all)))
-      protocol_->accept(config_.bootstrap_expect);
-    ask_peers();
-    report();
-    client_->run_until(next_event());
-    RETURN_IF_ERROR(store());
-  }
+  if (is_alone()) await_former_peers();
+  const PeerPoll::Wait steps{.is_over = [this] { return advance(); },
+                             .on_response =
+                                 [this](const PeerPoll::Response& response) {
+                                   on_response(peer_with_key(response.peer), response.bytes);
+                                 },
+                             .reason = [this] { return waits_for(); },
+                             .interval = kInterval,
+                             .quiet_time = kInterval};
+  RETURN_IF_ERROR(poll_.wait(steps, waiting_, log_, stop));
+  // What this member acts on must be durable, and it must not act on what it has merely been ready for.
+  RAFT_CHECK(file_.state == protocol_->state() && (joined_ || may_bootstrap()));
   if (joined_ && joined_->is_late) return *joined_;
   MemberList member_list = joined_ ? std::move(*joined_) : initial_;
   if (!joined_) member_list.cluster = *protocol_->cluster();
@@ -194,7 +206,7 @@ Result<void> Bootstrap::store() {
   file_.state = protocol_->state();
   RETURN_IF_ERROR(write_bootstrap_file(*config_.directory, file_));
   publish_state();
-  for (Peer& peer : peers_) peer.ask_at = {};
+  for (const Peer& peer : peers_) poll_.ask_again(peer.key, config_.now());
   return {};
 }
 
@@ -214,55 +226,49 @@ void Bootstrap::publish(const BootstrapResponse& response) {
 std::string Bootstrap::respond(std::string_view bytes) {
   const auto request = decode_bootstrap_request(bytes);
   const std::lock_guard lock(mutex_);
-  if (decode_join_request(bytes) && response_.report.cluster)
+  if (decode_request(bytes).kind == PeerRequest::kJoin && response_.report.cluster)
     return encode_join_response(config_.codec, {.cluster = *response_.report.cluster, .is_current = false});
   if (!request) return response_.member_list;
   if (find_member(initial_.members, request->sender.member) != nullptr) {
     requests_[request->sender.member] = *request;
-    client_->wake();
+    poll_.wake();
   }
   return encode_bootstrap_response(response_);
 }
 
-void Bootstrap::ask_peers() {
+/// A request shows whether its sender has changed since its last response. It is then asked again at once.
+void Bootstrap::ask_changed_peers() {
   std::map<NodeId, BootstrapRequest> requests;
   {
     const std::lock_guard lock(mutex_);
     requests.swap(requests_);
   }
-  const auto now = config_.now();
-  for (Peer& peer : peers_) {
+  for (const Peer& peer : peers_) {
     const auto request = peer.member ? requests.find(*peer.member) : requests.end();
     const bool has_changed =
         request != requests.end() && (request->second.sender != peer.report.sender ||
                                       request->second.ready != ready_for(peer.report.bootstrappers));
-    if (has_changed) peer.ask_at = std::min(peer.ask_at, peer.asked_at + kIntervalMin);
-    if (peer.ask_at <= now && !peer.is_pending) ask(peer);
+    if (has_changed) poll_.ask_again(peer.key, peer.asked_at + kIntervalMin);
   }
 }
 
-/// One request at a time, so that every response counts, however long it takes.
-void Bootstrap::ask(Peer& peer) {
-  peer.asked_at = config_.now();
-  peer.ask_at = Clock::time_point::max();
-  peer.is_pending = true;
-  const BootstrapRequest request{
-      .sender = file_.state.self,
-      .ready = ready_for(file_.state.bootstrappers),
-      // One of the bootstrappers may still find out that this member is one as well.
-      .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
-  client_->request_url(
-      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_bootstrap_request(request),
-      request_timeout(config_), [this, &peer](const Result<std::string>& response) {
-        peer.is_pending = false;
-        const auto now = config_.now();
-        peer.ask_at = std::min(peer.ask_at, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));
-        on_response(peer, response);
-      });
+Bootstrap::Peer& Bootstrap::peer_with_key(const std::string& key) {
+  return *std::ranges::find(peers_, key, &Peer::key);
+}
+
+std::string Bootstrap::request_for(const std::string& key) {
+  peer_with_key(key).asked_at = config_.now();
+  // A member that has yet to respond may know that this one has bootstrapped the cluster too.
+  const bool is_lost = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked);
+  return encode_bootstrap_request({.sender = file_.state.self,
+                                   .ready = ready_for(file_.state.bootstrappers),
+                                   .replaces = is_lost ? replaces_ : std::nullopt});
 }
 
 void Bootstrap::on_response(Peer& peer, const Result<std::string>& bytes) {
   peer.was_asked = true;
+  const auto now = config_.now();
+  poll_.ask_again(peer.key, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));
   const auto response = bytes ? decode_bootstrap_response(*bytes) : fail(bytes.error());
   const auto ignore = [&](std::string problem) {
     peer.problem = std::move(problem);
@@ -357,18 +363,6 @@ std::string Bootstrap::on_cluster(const BootstrapReport& report, const std::stri
   return "";
 }
 
-/// Says what this member waits for: always to the service manager, and from time to time in the log.
-void Bootstrap::report() {
-  const auto now = config_.now();
-  const std::string text = printable(waits_for());  // has text from other members
-  waiting_(text);
-  const auto since = now - std::max(logged_at_, started_);
-  if (since < kLogIntervalMin || (text == logged_ && since < kLogInterval)) return;
-  log_event(log_, LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
-  logged_ = text;
-  logged_at_ = now;
-}
-
 std::string Bootstrap::waits_for() const {
   const Wording& words = config_.wording;
   if (cluster_) {
@@ -404,14 +398,6 @@ std::string Bootstrap::waits_for() const {
               ? "; if the cluster has never run, a majority can start it with " + words.bootstrap_expect +
                     "=" + std::to_string(majority)
               : "");
-}
-
-Bootstrap::Clock::time_point Bootstrap::next_event() const {
-  auto next = config_.now() + kLogIntervalMin;
-  for (const Peer& peer : peers_) {
-    if (!peer.is_pending) next = std::min(next, peer.ask_at);
-  }
-  return next;
 }
 
 }  // namespace raft

@@ -1,13 +1,12 @@
 // The first start of an initial member. It bootstraps the cluster together with the others
-// (libraft/lifecycle/bootstrap_protocol.h). If they have done so without it, because its data is lost or it
-// comes late, it asks the cluster to replace it, and joins with another ID. So does a member that has joined
-// later and lost its data. libraft/README.md describes all situations.
+// (bootstrap_protocol.h). If they have done so without it, because its data is lost or it is late, it asks
+// the cluster to replace it, and joins with another ID. So does a member that was added to the cluster and
+// has lost its data.
 #pragma once
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -22,12 +21,12 @@
 #include "libraft/base/result.h"
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_poll.h"
 #include "libraft/export.h"
 #include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/lifecycle/bootstrap_messages.h"
 #include "libraft/lifecycle/bootstrap_protocol.h"
 #include "libraft/net/asio_transport.h"
-#include "libraft/net/member_list.h"
 
 namespace raft {
 
@@ -40,14 +39,12 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
 /// As long as this object exists, it listens on the peer port and answers the other members.
 class RAFT_EXPORT Bootstrap {
  public:
-  using Progress = std::function<void(const std::string&)>;
-
   /// Whether this is an initial member whose data directory does not belong to a cluster yet.
   static bool is_due(const ClusterConfig& config);
 
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
   /// this object. With `imported`, only members that have data of the same cluster bootstrap the cluster.
-  Bootstrap(const ClusterConfig& config, LogSink log, Progress waiting,
+  Bootstrap(const ClusterConfig& config, LogSink log, WaitingSink waiting,
             std::optional<ImportedLog> imported = {});
   /// Opens the peer port and the data directory, unless that was done already.
   Result<void> open();
@@ -61,14 +58,11 @@ class RAFT_EXPORT Bootstrap {
 
   /// Another member that is asked regularly.
   struct Peer {
+    std::string key;  // in the poll
     std::string name;
-    std::vector<std::string> urls;  // sorted
-    std::vector<Url> endpoints;
+    std::vector<std::string> urls;      // sorted
     std::optional<NodeId> member = {};  // its ID, if it is an initial member
-    std::uint64_t requests = 0;         // number sent
-    bool is_pending = false;            // the last request is not done
     Clock::time_point asked_at = {};
-    Clock::time_point ask_at = {};
     bool was_asked = false;        // it has responded, or failed to do so
     BootstrapReport report = {};   // its last response
     std::string problem = {};      // why it has not responded as expected
@@ -79,8 +73,12 @@ class RAFT_EXPORT Bootstrap {
     return !config_.joins && config_.objection_to_bootstrap.empty();
   }
   void add_peer(const std::string& name, const std::vector<std::string>& urls, std::optional<NodeId> member);
-  void ask_peers();
-  void ask(Peer& peer);
+  [[nodiscard]] bool is_alone() const { return initial_.members.size() == 1 && !config_.joins && !imported_; }
+  void await_former_peers() const;
+  Result<bool> advance();
+  void ask_changed_peers();
+  Peer& peer_with_key(const std::string& key);
+  std::string request_for(const std::string& key);
   void on_response(Peer& peer, const Result<std::string>& bytes);
   std::string on_cluster(const BootstrapReport& report, const std::string& member_list);
   [[nodiscard]] std::string find_difference(const BootstrapResponse& response) const;
@@ -89,36 +87,33 @@ class RAFT_EXPORT Bootstrap {
   void publish_state();
   void publish(const BootstrapResponse& response);
   std::string respond(std::string_view request);
-  void report();
   [[nodiscard]] std::string waits_for() const;
-  [[nodiscard]] Clock::time_point next_event() const;
 
   const ClusterConfig& config_;
   const LogSink log_;
-  const Progress waiting_;
+  const WaitingSink waiting_;
   const MemberList initial_;
   const std::optional<ImportedLog> imported_;
   const std::string token_;  // which all bootstrappers have
   const Clock::time_point started_ = config_.now();
   BootstrapFile file_;
   std::optional<BootstrapProtocol> protocol_;
-  std::list<Peer> peers_;  // requests refer to them
+  std::list<Peer> peers_;  // on_response() adds others while it refers to one
   /// The cluster that exists without this member, its bootstrappers as far as they are known, and the member
   /// in it that has the peer URLs of this one.
   std::optional<std::uint64_t> cluster_;
   Bootstrappers bootstrappers_;
   std::optional<NodeId> replaces_;
   std::optional<MemberList> joined_;  // the replacement is complete
-  std::string logged_;                // what report() has logged last, and when
-  Clock::time_point logged_at_;
 
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members have connected
 
   std::mutex mutex_;  // guards the following members
   BootstrapResponse response_;
-  std::map<NodeId, BootstrapRequest> requests_;  // of initial members, since the last call of ask_peers()
+  std::map<NodeId, BootstrapRequest>
+      requests_;  // of initial members, since the last call of ask_changed_peers()
 
-  std::unique_ptr<MemberListClient> client_;
+  PeerPoll poll_{config_, [this](const std::string& key) { return request_for(key); }};
   std::unique_ptr<PeerTransport> transport_;  // last, because its thread uses the other members
 };
 

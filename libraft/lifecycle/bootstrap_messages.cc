@@ -4,14 +4,12 @@
 #include <utility>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/format.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_requests.h"
 
 namespace raft {
 namespace {
-
-constexpr std::uint8_t kBootstrapRequestFormat = 1;
-// A response begins with the same byte as a list of members, whose format is 1.
-constexpr std::uint8_t kBootstrapResponseFormat = 2;
 
 void write(ByteWriter& to, const Bootstrapper& bootstrapper) {
   to.u64(bootstrapper.member.value());
@@ -28,25 +26,24 @@ Bootstrapper read_bootstrapper(ByteReader& from) {
 std::string encode_bootstrap_request(const BootstrapRequest& request) {
   std::string bytes;
   ByteWriter to(bytes);
-  to.u8(kBootstrapRequestFormat);
   write(to, request.sender);
   to.u64(request.ready);
   to.u64(request.replaces.value_or(NodeId()).value());
-  return bytes;
+  return encode_request(PeerRequest::kBootstrap, bytes);
 }
 
 std::optional<BootstrapRequest> decode_bootstrap_request(std::string_view bytes) {
-  ByteReader from(bytes);
-  if (from.u8() != kBootstrapRequestFormat) return std::nullopt;
+  const DecodedRequest decoded = decode_request(bytes);
+  if (decoded.kind != PeerRequest::kBootstrap) return std::nullopt;
+  ByteReader from(decoded.body);
   BootstrapRequest request{.sender = read_bootstrapper(from), .ready = from.u64(), .replaces = {}};
   if (const NodeId replaces(from.u64()); replaces != NodeId()) request.replaces = replaces;
-  return from.done() ? std::optional(request) : std::nullopt;
+  return request;
 }
 
 std::string encode_bootstrap_response(const BootstrapResponse& response) {
-  std::string bytes;
+  std::string bytes = response_tag(PeerRequest::kBootstrap);
   ByteWriter to(bytes);
-  to.u8(kBootstrapResponseFormat);
   to.u64(response.report.cluster.value_or(0));
   write(to, response.report.sender);
   to.varint(response.report.bootstrappers.size());
@@ -63,12 +60,11 @@ std::string encode_bootstrap_response(const BootstrapResponse& response) {
 }
 
 Result<BootstrapResponse> decode_bootstrap_response(std::string_view bytes) {
-  ByteReader from(bytes);
+  const auto body = response_body(PeerRequest::kBootstrap, bytes);
+  if (!body)
+    return fail(ErrorCode::kMismatch, "response", formatted("unknown format {}", ByteReader(bytes).u8()));
+  ByteReader from(*body);
   BootstrapResponse response;
-  const std::uint8_t format = from.u8();
-  if (format != kBootstrapResponseFormat) {
-    return fail(ErrorCode::kMismatch, "response", "unknown format " + std::to_string(format));
-  }
   if (const std::uint64_t cluster = from.u64(); cluster != 0) response.report.cluster = cluster;
   response.report.sender = read_bootstrapper(from);
   const std::uint64_t count = from.varint();
@@ -88,13 +84,14 @@ Result<BootstrapResponse> decode_bootstrap_response(std::string_view bytes) {
 std::string respond_without_replica(const MemberCodec& codec, std::uint64_t cluster,
                                     const std::vector<MemberInfo>& members, std::string_view request,
                                     const std::string& reason) {
-  if (decode_join_request(request)) {
+  const PeerRequest kind = decode_request(request).kind;
+  if (kind == PeerRequest::kJoin) {
     MemberList list{.cluster = cluster, .members = members, .is_current = false};
     for (const MemberInfo& member : members) list.voters.push_back(member.id);
     return encode_join_response(codec, list);
   }
   std::string listed = encode_member_list(codec, cluster, members);
-  if (!decode_bootstrap_request(request)) return listed;
+  if (kind != PeerRequest::kBootstrap) return listed;
   return encode_bootstrap_response(
       {.report = {.cluster = cluster}, .member_list = std::move(listed), .replacement = reason});
 }

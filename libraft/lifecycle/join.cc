@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libraft/base/units.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
 #include "libraft/membership/reconfiguration.h"
@@ -38,6 +39,8 @@ bool has_run(const MemberList& list, const MemberInfo& member) {
   return is_named(member) || is_in(list.voters, member.id);
 }
 
+using Joined = Result<std::optional<MemberList>>;
+
 /// What the responses say about a server that joins with an empty data directory.
 class JoinAnswers {
  public:
@@ -45,8 +48,8 @@ class JoinAnswers {
 
   /// Returns the result if this response decides it. Anybody may know that a member has run. That it has not,
   /// or that it is no member, is only believed from a current list.
-  std::optional<Result<MemberList>> add(MemberListQuery::Response response) {
-    auto& [url, list, bytes] = response;
+  std::optional<Joined> add(PeerPoll::Response response) {
+    auto& [url, bytes, list] = response;
     errors_.erase(url);
     if (!list) {
       errors_.emplace(url, list.error());
@@ -54,10 +57,11 @@ class JoinAnswers {
     }
     const auto& token = config_.join_token;
     if (token && list->cluster != token->cluster) {
-      return fail(ErrorCode::kMismatch, config_.wording.join_token,
-                  "is for cluster " + format_hex(token->cluster) + ", but " + url + " belongs to cluster " +
-                      format_hex(list->cluster) +
-                      "; after a restore or a recovery, add this member again, and use the new token");
+      return Joined(
+          fail(ErrorCode::kMismatch, config_.wording.join_token,
+               "is for cluster " + format_hex(token->cluster) + ", but " + url + " belongs to cluster " +
+                   format_hex(list->cluster) +
+                   "; after a restore or a recovery, add this member again, and use the new token"));
     }
     cluster_ = list->cluster;
     const MemberInfo* const at_own_urls = find_lost_member(list->members, config_.is_own);
@@ -70,19 +74,19 @@ class JoinAnswers {
       if (list->is_current || !has_successor_) awaits_leader_ = !is_absence_certain_;
       return std::nullopt;
     }
-    if (has_run(*list, *self)) return MemberList{.is_lost = true};
+    if (has_run(*list, *self)) return Joined(std::nullopt);
     awaits_leader_ = !list->is_current;
     if (awaits_leader_) return std::nullopt;
     list->self = self->id;
-    return std::move(list);
+    return Joined(std::move(*list));
   }
 
   [[nodiscard]] bool awaits_leader() const { return awaits_leader_; }
   [[nodiscard]] bool has_successor() const { return has_successor_; }
 
   /// The result if no response has decided it.
-  [[nodiscard]] Result<MemberList> otherwise() const {
-    if (has_successor_) return MemberList{.is_lost = true};
+  [[nodiscard]] Joined otherwise() const {
+    if (has_successor_) return std::nullopt;
     if (config_.join_token && !errors_.empty()) return fail(errors_.begin()->second);
     if (cluster_) return fail(unknown_member_error(config_, *cluster_));
     std::string texts;
@@ -111,38 +115,36 @@ class JoinAnswers {
 
 /// A token may be so new that the others have not applied the addition yet, so with one they are asked
 /// repeatedly for a while.
-Result<MemberList> member_list_for_joining(const ClusterConfig& config,
-                                           const std::function<void(const std::string&)>& waiting,
-                                           const std::stop_token& stop) {
-  const auto now = config.now;
-  const auto began = now();
+Joined join_cluster(const ClusterConfig& config, const WaitingSink& waiting, const LogSink& log,
+                    const std::stop_token& stop) {
+  const auto began = config.now();
   const auto until = config.join_token ? began + scaled(config, kPropagationTimeout) : began;
-  JoinAnswers answers(config);
-  MemberListQuery query(config, encode_join_request(config.random()));
   const std::vector<std::string> peers = peer_urls_in_settings(config);
-  RETURN_IF_ERROR(query.ask(peers));
-  const auto asks_again = [&] {
-    return now() < until || answers.awaits_leader() || config.waits_until_added;
+  PeerPoll poll(config, encode_request(PeerRequest::kJoin, config.random()));
+  RETURN_IF_ERROR(poll.ask(peers));
+  auto asked_at = began;
+  JoinAnswers answers(config);
+  std::optional<Joined> decided;
+
+  const auto is_over = [&]() -> Result<bool> {
+    if (decided) return true;
+    const bool asks_again = config.now() < until || answers.awaits_leader() || config.waits_until_added;
+    if (!asks_again) return answers.has_successor() || poll.is_done();
+    if (config.now() - asked_at < kRequestInterval) return false;
+    asked_at = config.now();
+    RETURN_IF_ERROR(poll.ask(peers));
+    return false;
   };
-  for (auto asked_at = began; asks_again() || !(answers.has_successor() || query.is_done());) {
-    if (stop.stop_requested())
-      return fail(ErrorCode::kCancelled, config.data_dir, "the cluster has no leader");
-    if (asks_again() && now() - asked_at >= kRequestInterval) {
-      RETURN_IF_ERROR(query.ask(peers));
-      asked_at = now();
-    }
-    if (now() - began >= config.election_timeout) {
-      if (answers.awaits_leader()) {
-        waiting("waiting until the cluster has a leader, which knows whether this member has run before");
-      } else if (const auto result = answers.otherwise(); !result && config.waits_until_added) {
-        waiting(result.error().text());
-      }
-    }
-    auto response = query.next(kRequestInterval);
-    if (!response) continue;
-    if (auto result = answers.add(std::move(*response))) return std::move(*result);
-  }
-  return answers.otherwise();
+  const auto reason = [&]() -> std::string {
+    if (config.now() - began < config.election_timeout) return "";
+    if (answers.awaits_leader())
+      return "waiting until the cluster has a leader, which knows whether this member has run before";
+    const Joined result = answers.otherwise();
+    return !result && config.waits_until_added ? result.error().text() : "";
+  };
+  const auto on_response = [&](PeerPoll::Response response) { decided = answers.add(std::move(response)); };
+  RETURN_IF_ERROR(poll.wait({is_over, on_response, reason, kRequestInterval, {}}, waiting, log, stop));
+  return decided ? std::move(*decided) : answers.otherwise();
 }
 
 }  // namespace raft

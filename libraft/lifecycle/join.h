@@ -2,20 +2,19 @@
 // and that this member has never run, because it could otherwise vote twice in one term.
 #pragma once
 
-#include <functional>
+#include <optional>
 #include <stop_token>
-#include <string>
 
 #include "libraft/base/result.h"
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_poll.h"
 
 namespace raft {
 
-/// For a server that joins with an empty directory. Asks the other members which member this is, which takes
-/// up to a few seconds. While they have no leader, calls `waiting` and waits, until `stop` is requested.
-Result<MemberList> member_list_for_joining(const ClusterConfig& config,
-                                           const std::function<void(const std::string&)>& waiting,
-                                           const std::stop_token& stop);
+/// Asks the other members, which takes up to a few seconds. While they have no leader, it waits until `stop`
+/// is requested. Returns nothing if this member has run before, and so has lost its data.
+Result<std::optional<MemberList>> join_cluster(const ClusterConfig& config, const WaitingSink& waiting,
+                                               const LogSink& log, const std::stop_token& stop);
 
 }  // namespace raft

@@ -9,6 +9,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/membership_manager.h"
+#include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
 #include "libraft/lifecycle/bootstrap_file.h"
@@ -140,13 +141,8 @@ Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
     return file ? bootstrapped_member_list(std::move(*file), *identity) : std::move(owner);
   }
   if (config_.has_lost_data) return MemberList{.is_lost = true};
-  const auto waiting = [this, logged = std::string()](const std::string& reason) mutable {
-    const std::string text = printable(reason);  // has text from other members
-    waiting_(text);
-    if (std::exchange(logged, text) != text)
-      log_event(log_, LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
-  };
-  return member_list_for_joining(config_, waiting, stop);
+  ASSIGN_OR_RETURN(auto joined, join_cluster(config_, waiting_, log_, stop));
+  return joined.value_or(MemberList{.is_lost = true});
 }
 
 std::string Participant::own_file(const char* prefix) const {
@@ -197,31 +193,46 @@ Result<void> Participant::open_peer_port() {
   return {};
 }
 
-/// Responds to a server that wants to join the cluster, or that has not bootstrapped one yet.
+/// Called on the thread of the transport.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
-  if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
-  if (const auto nonce = decode_check_request(bytes);
-      nonce && !has_failed_ && !replica_->request_check(*nonce))
-    return std::string(kStillChecking);
-  if (bytes == kReportRequest) {
-    return encode_peer_report(config_.codec,
-                              {.identity = {.cluster = list_.cluster, .member = list_.self.value()},
-                               .files = has_failed_ ? Soundness() : soundness(),
-                               .configuration = replica_->configuration().members,
-                               .members = replica_->members(),
-                               .may_replace = config_.replace_lost_members});
+  const auto members = [this] {
+    return encode_member_list(config_.codec, list_.cluster, replica_->members());
+  };
+  const DecodedRequest request = decode_request(bytes);
+  switch (request.kind) {
+    case PeerRequest::kMembers:
+      break;
+    case PeerRequest::kBootstrap:
+      return respond_to_bootstrap_request(decode_bootstrap_request(bytes).value(), members());
+    case PeerRequest::kJoin:
+      return respond_to_join_request(request.nonce());
+    case PeerRequest::kReport:
+      return encode_peer_report(config_.codec,
+                                {.identity = {.cluster = list_.cluster, .member = list_.self.value()},
+                                 .files = has_failed_ ? Soundness() : soundness(),
+                                 .configuration = replica_->configuration().members,
+                                 .members = replica_->members(),
+                                 .may_replace = config_.replace_lost_members});
+    case PeerRequest::kCheck:
+      if (has_failed_ || replica_->request_check(request.nonce())) break;
+      return response_tag(PeerRequest::kCheck);  // the check is not complete yet
+    case PeerRequest::kFormats:
+    case PeerRequest::kRestore:
+    case PeerRequest::kAccess:
+      return respond(request.kind) + members();
   }
-  std::string listed = encode_member_list(config_.codec, list_.cluster, replica_->members());
-  const auto request = decode_bootstrap_request(bytes);
-  if (!request) return respond(bytes) + listed;
+  return members();
+}
+
+std::string Participant::respond_to_bootstrap_request(const BootstrapRequest& request, std::string members) {
   return encode_bootstrap_response(
       {.report = {.cluster = list_.cluster,
                   .sender = {.member = list_.self},
                   .bootstrappers = bootstrappers_},
        .token = config_.joins ? "" : config_.token,  // a member that has joined may only have the default
-       .member_list = std::move(listed),
-       .replacement = request->replaces
-                          ? replica_->membership().replace_lost(*request->replaces, request->sender.nonce)
+       .member_list = std::move(members),
+       .replacement = request.replaces
+                          ? replica_->membership().replace_lost(*request.replaces, request.sender.nonce)
                           : ""});
 }
 
@@ -339,7 +350,9 @@ void Participant::maintain_copy() {
 Result<void> Participant::on_removed() {
   replica_->membership().confirm_removal();
   if (is_replaced_) return {};
-  const auto has_successor = [this](const MemberList& list) {
+  const auto has_successor = [this](const PeerPoll::Response& response) {
+    if (!response.list) return false;
+    const MemberList& list = *response.list;
     const MemberInfo* const other = find_lost_member(list.members, config_.is_own);
     if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
     // It may not have run, or was stopped before the cluster had its name.
@@ -347,7 +360,8 @@ Result<void> Participant::on_removed() {
     return !other->learner || other->promote_when_caught_up || other->replaces.has_value();
   };
   if (!config_.replace_lost_members ||
-      !any_member_list(config_, peer_urls_in_settings(config_), has_successor)) {
+      !ask_peers(config_, urls_to_ask(config_, peer_urls_in_settings(config_)),
+                 encode_request(PeerRequest::kMembers), has_successor)) {
     return fail(
         ErrorCode::kMismatch, config_.data_dir,
         "this member was removed from the cluster; to add it again, " + config_.wording.after_removal);

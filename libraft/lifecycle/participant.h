@@ -20,6 +20,7 @@
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/directory/member_directory.h"
 #include "libraft/disk/descriptor_wait.h"
@@ -79,8 +80,7 @@ class RAFT_EXPORT Participant {
 
  protected:
   /// `waiting` is told what a start waits for.
-  Participant(LogSink log, Bootstrap::Progress waiting)
-      : log_(std::move(log)), waiting_(std::move(waiting)) {}
+  Participant(LogSink log, WaitingSink waiting) : log_(std::move(log)), waiting_(std::move(waiting)) {}
 
   /// The part of a start that waits for nobody.
   Result<void> begin_start(ClusterConfig config);
@@ -143,7 +143,7 @@ class RAFT_EXPORT Participant {
 
   /// Returns what precedes the list of members in the response to a request that the program has defined.
   /// Called by any thread.
-  [[nodiscard]] virtual std::string respond(std::string_view /*request*/) const { return ""; }
+  [[nodiscard]] virtual std::string respond(PeerRequest /*request*/) const { return ""; }
 
   /// Describes this member's files for a peer that wants to repair itself. Called by any thread.
   [[nodiscard]] virtual Soundness soundness() const = 0;
@@ -153,6 +153,7 @@ class RAFT_EXPORT Participant {
   Result<MemberList> find_member_list(const std::stop_token& stop);
   Result<void> open_peer_port();
   std::string respond_to_member_list_request(std::string_view bytes);
+  std::string respond_to_bootstrap_request(const BootstrapRequest& request, std::string members);
   std::string respond_to_join_request(std::uint64_t nonce);
   [[nodiscard]] bool knows_members() const;
   void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
@@ -160,7 +161,7 @@ class RAFT_EXPORT Participant {
   void maintain_copy();
 
   const LogSink log_;
-  const Bootstrap::Progress waiting_;
+  const WaitingSink waiting_;
   const std::shared_ptr<DescriptorWait> descriptor_wait_ = std::make_shared<DescriptorWait>();
   std::function<void()> wake_ = [] {};
   ClusterConfig config_;

@@ -32,11 +32,12 @@
 #include "libraft/base/check.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_poll.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/space.h"
-#include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/membership/identity.h"
 
 namespace raft {
@@ -46,8 +47,6 @@ namespace {
 constexpr std::chrono::milliseconds kReportInterval{200};
 /// Such a member waits for so many request timeouts, because all members may have been started at once.
 constexpr int kTimeoutsWhileWaiting = 2;
-/// The first byte of the request for a check (FORMAT.md#the-request-for-a-check).
-constexpr std::uint8_t kCheckFormat = 6;
 /// One attempt waits so long for the checks of the others, because the member has other work.
 constexpr std::chrono::seconds kCheckWaitMax{2};
 constexpr std::chrono::milliseconds kCheckPollInterval{100};
@@ -69,8 +68,8 @@ Result<RepairRecord> read_repair_record(const MemberDirectory& directory) {
 }
 
 /// Collects the peer URLs of the other members from every source, because the state may be unreadable.
-Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const RepairRequest& request,
-                                             const RepairRecord& last) {
+Result<std::vector<std::string>> urls_of_others(const ClusterConfig& config, const RepairRequest& request,
+                                                const RepairRecord& last) {
   std::vector<std::string> urls = request.peer_urls;
   const auto add = [&urls](const std::vector<std::string>& more) {
     urls.insert(urls.end(), more.begin(), more.end());
@@ -88,33 +87,25 @@ struct Inquiry {
   bool adds_members = true;  ///< those that the reports name are asked too
 };
 
-void ask_each_url(const ClusterConfig& config, const std::vector<std::string>& urls, MemberListQuery& query) {
-  for (const std::string& url : urls) {
-    // One URL that cannot be used must not keep this member from asking the others.
-    if (const auto dialled = urls_to_dial(config, {url})) static_cast<void>(query.ask(texts(*dialled)));
-  }
-}
-
 /// Adds the reports of other members to `facts` until plan_repair() allows the repair, or the time is up.
 Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request, Inquiry& inquiry,
                                   RepairFacts& facts) {
   std::vector<std::string>& urls = inquiry.urls;
-  MemberListQuery query(config, std::string(kReportRequest));
-  RETURN_IF_ERROR(query.ask({}));
+  PeerPoll poll(config, encode_request(PeerRequest::kReport));
   Result<RepairRecord> plan = plan_repair(facts);
   // A member that cannot run keeps asking. One that still serves asks once, and its caller tries again later.
   const bool waits =
       request.is_starting || (request.has_failed && !plan && plan.error().code == ErrorCode::kUnavailable);
   const auto until = config.now() + ((waits ? kTimeoutsWhileWaiting : 1) * request_timeout(config));
-  ask_each_url(config, urls, query);
+  RETURN_IF_ERROR(poll.ask(urls_to_ask(config, urls)));
   for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
-    if (!waits && query.is_done()) break;
+    if (!waits && poll.is_done()) break;
     if (waits && config.now() - asked_at >= kReportInterval) {
-      ask_each_url(config, urls, query);
+      RETURN_IF_ERROR(poll.ask(urls_to_ask(config, urls)));
       asked_at = config.now();
     }
-    const auto response = query.next(kReportInterval);
-    auto report = response ? decode_peer_report(config.codec, response->bytes) : std::nullopt;
+    const auto response = poll.next(kReportInterval);
+    auto report = response ? decode_peer_report(config.codec, response->bytes.value_or("")) : std::nullopt;
     if (!report) continue;
     if (request.report) request.report(*report);
     for (const MemberInfo& member : report->members) {
@@ -136,23 +127,23 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
 Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const RepairRequest& request,
                                           std::uint64_t nonce, const std::vector<std::string>& urls,
                                           RepairFacts& facts) {
-  MemberListQuery query(config, encode_check_request(nonce));
-  RETURN_IF_ERROR(query.ask({}));
-  ask_each_url(config, urls, query);
+  PeerPoll poll(config, encode_request(PeerRequest::kCheck, nonce));
+  RETURN_IF_ERROR(poll.ask(urls_to_ask(config, urls)));
   facts.reports.clear();
   Result<RepairRecord> plan = plan_repair(facts);
   bool is_checking = false;
   const auto until = config.now() + kCheckWaitMax;
-  while (!plan && !query.is_done() && !request.stop.stop_requested()) {
-    const auto response = query.next(kReportInterval);
+  while (!plan && !poll.is_done() && !request.stop.stop_requested()) {
+    const auto response = poll.next(kReportInterval);
     if (response && response->list) {
-      Inquiry checked{.urls = {response->url}, .adds_members = false};
+      Inquiry checked{.urls = {response->peer}, .adds_members = false};
       plan = ask_for_plan(config, request, checked, facts);
     }
-    if (!response || response->bytes != kStillChecking) continue;
+    // This response says that the check is not complete yet.
+    if (!response || response->bytes != response_tag(PeerRequest::kCheck)) continue;
     if (config.now() < until) {
       config.sleep(kCheckPollInterval);
-      RETURN_IF_ERROR(query.ask({response->url}));
+      RETURN_IF_ERROR(poll.ask({response->peer}));
     } else {
       is_checking = true;
     }
@@ -182,7 +173,7 @@ Result<void> write_order(const MemberDirectory& directory, const RepairRecord& r
 }  // namespace
 
 std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report) {
-  std::string bytes(kReportRequest);
+  std::string bytes = response_tag(PeerRequest::kReport);
   ByteWriter writer(bytes);
   writer.u64(report.identity.member);
   writer.u8(report.files.has_sound_log ? 1 : 0);
@@ -193,8 +184,9 @@ std::string encode_peer_report(const MemberCodec& codec, const PeerReport& repor
 }
 
 std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes) {
-  if (!bytes.starts_with(kReportRequest)) return std::nullopt;
-  ByteReader reader(bytes.substr(kReportRequest.size()));
+  const auto body = response_body(PeerRequest::kReport, bytes);
+  if (!body) return std::nullopt;
+  ByteReader reader(*body);
   PeerReport report;
   report.identity.member = reader.u64();
   report.files.has_sound_log = reader.u8() == 1;
@@ -209,21 +201,6 @@ std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::stri
   report.configuration = std::move(*configuration);
   report.members = std::move(list->members);
   return report;
-}
-
-std::string encode_check_request(std::uint64_t nonce) {
-  std::string bytes;
-  ByteWriter writer(bytes);
-  writer.u8(kCheckFormat);
-  writer.u64(nonce);
-  return bytes;
-}
-
-std::optional<std::uint64_t> decode_check_request(std::string_view bytes) {
-  ByteReader reader(bytes);
-  const std::uint8_t format = reader.u8();
-  const std::uint64_t nonce = reader.u64();
-  return format == kCheckFormat && reader.done() ? std::optional(nonce) : std::nullopt;
 }
 
 std::optional<Damage> find_damage(const MemberDirectory& directory, const Error& error,
@@ -250,7 +227,7 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   }
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
   Inquiry inquiry;
-  ASSIGN_OR_RETURN(inquiry.urls, urls_to_ask(config, request, facts.last));
+  ASSIGN_OR_RETURN(inquiry.urls, urls_of_others(config, request, facts.last));
   const Error& error = request.damage.error;  // it is logged without its remedy
   const std::string fault = error.where + ": " + error.what.substr(0, error.what.find("; "));
   if (request.is_starting) {

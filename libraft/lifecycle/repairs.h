@@ -17,18 +17,10 @@
 
 namespace raft {
 
-/// Asks a member for its PeerReport. The response ends with the list of members (FORMAT.md).
-inline constexpr std::string_view kReportRequest = "\x05";
+/// Encodes the response to PeerRequest::kReport.
 RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report);
 /// Returns nothing if `bytes` is malformed.
 RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
-
-/// Asks a member to check its files. It responds with kStillChecking until it has done so for this `nonce`,
-/// and then with the list of members.
-RAFT_EXPORT std::string encode_check_request(std::uint64_t nonce);
-/// Returns the nonce, or nothing for other requests.
-std::optional<std::uint64_t> decode_check_request(std::string_view bytes);
-inline constexpr std::string_view kStillChecking = "\x06";
 
 /// Maximum number of repairs in one start. A repair of the state may find that the log is damaged too.
 inline constexpr int kRepairsOfStartMax = 2;

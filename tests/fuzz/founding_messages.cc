@@ -1,5 +1,6 @@
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/check.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/lifecycle/bootstrap_messages.h"
 #include "tests/fuzz/target.h"
 
@@ -10,6 +11,8 @@ const Target kFoundingMessages{
     .name = "founding_messages",
     .parse =
         [](std::string_view input) {
+          if (const auto [kind, body] = raft::decode_request(input); kind != raft::PeerRequest::kMembers)
+            RAFT_CHECK(raft::encode_request(kind, body) == input);
           static_cast<void>(kv::member::decode_formats(input, 7));
           static_cast<void>(raft::decode_member_list(kv::member::member_codec(), input));
           if (const auto request = raft::decode_bootstrap_request(input))

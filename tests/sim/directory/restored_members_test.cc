@@ -19,6 +19,7 @@
 #include "libkv/member/participant.h"
 #include "libkv/member/restored_start.h"
 #include "libraft/base/check.h"
+#include "libraft/cluster/peer_requests.h"
 #include "tests/sim/cluster/disk.h"
 #include "tests/sim/cluster/event_queue.h"
 #include "tests/sim/cluster/fiber.h"
@@ -299,7 +300,8 @@ std::string Host::respond(std::string_view request, const std::string& own_recor
   for (kv::MemberInfo& member : list.members) {
     if (world_.clusters.at(list.cluster).named.contains(member.id)) member.name = "named";
   }
-  if (request != kv::member::kRestoreRequest) return encode_join_response(kv::member::member_codec(), list);
+  if (raft::decode_request(request).kind != raft::PeerRequest::kRestore)
+    return encode_join_response(kv::member::member_codec(), list);
   return own_record + encode_member_list(kv::member::member_codec(), list.cluster, list.members);
 }
 

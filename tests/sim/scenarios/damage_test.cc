@@ -1,6 +1,6 @@
 // Files of members are damaged. The cluster must become whole again without an operator.
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/core/describe.h"
-#include "libraft/lifecycle/repairs.h"
 #include "tests/sim/cluster/server.h"
 #include "tests/sim/scenarios/scenario.h"
 
@@ -47,7 +47,8 @@ std::string current_file_of(Node& member, DamagedPart part) {
 /// Takes the place of the periodic check.
 void run_check(Scenario& s, Node& member) {
   member.host().clock().activate();
-  static_cast<void>(member.host().port()->respond(raft::encode_check_request(s.cluster().now())));
+  static_cast<void>(
+      member.host().port()->respond(raft::encode_request(raft::PeerRequest::kCheck, s.cluster().now())));
 }
 
 /// Makes this part of all `members` unreadable. Only the first one notices, and none may give anything up.

@@ -7,6 +7,7 @@
 
 #include "libkv/member/cluster_config.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/membership/reconfiguration.h"
 #include "tests/sim/run/aftermath.h"
 #include "tests/sim/scenarios/scenario.h"
@@ -151,7 +152,8 @@ TEST(Membership, AServerThatJoinsIsToldThatAnOutgoingVoterHasRun) {
         s.cluster().clients().write(leader, kv::RemoveMemberOp{leaves}, kSecond);
         reach(s, "a joint configuration is applied",
               [&] { return leader.machine().configuration().members.joint(); });
-        const std::string response = leader.host().port()->respond(raft::encode_join_request(1));
+        const std::string response =
+            leader.host().port()->respond(raft::encode_request(raft::PeerRequest::kJoin, 1));
         const auto list = raft::decode_member_list(kv::member::member_codec(), response);
         ASSERT_TRUE(list);
         EXPECT_TRUE(raft::is_in(list->voters, leaves));
@@ -162,7 +164,8 @@ TEST(Membership, AServerThatJoinsIsToldThatAnOutgoingVoterHasRun) {
 
 /// What the leader tells a server that joins about this member.
 kv::MemberInfo as_told(Scenario& s, NodeId id) {
-  const std::string response = s.leader().host().port()->respond(raft::encode_join_request(1));
+  const std::string response =
+      s.leader().host().port()->respond(raft::encode_request(raft::PeerRequest::kJoin, 1));
   const auto list = raft::decode_member_list(kv::member::member_codec(), response);
   const kv::MemberInfo* const member = list ? raft::find_member(list->members, id) : nullptr;
   EXPECT_NE(member, nullptr);

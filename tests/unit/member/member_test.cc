@@ -12,6 +12,7 @@
 #include "libkv/machine/command_version.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/embed.h"
+#include "libraft/cluster/peer_requests.h"
 #include "tests/support/fault_env.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
@@ -60,7 +61,7 @@ class NewerClusterClient final : public raft::MemberListClient {
     const MemberList list{.cluster = 0xc1,
                           .members = {{.id = raft::NodeId(1), .peer_urls = {"http://127.0.0.1:1"}}},
                           .is_current = true};
-    done(body == kFormatsRequest
+    done(raft::decode_request(body).kind == raft::PeerRequest::kFormats
              ? formats + raft::encode_member_list(member_codec(), list.cluster, list.members)
              : raft::encode_join_response(member_codec(), list));
   }

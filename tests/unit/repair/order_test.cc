@@ -13,6 +13,7 @@
 
 #include "libraft/base/units.h"
 #include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_requests.h"
 #include "libraft/lifecycle/participant.h"
 #include "libraft/lifecycle/repairs.h"
 #include "libraft/node/node_directory.h"
@@ -59,9 +60,10 @@ class FakeClient final : public MemberListClient {
  private:
   std::string respond(std::uint16_t id, const std::string& body) {
     cluster_.report.identity.member = id;
-    if (body == kReportRequest) return encode_peer_report(cluster_.codec, cluster_.report);
+    if (decode_request(body).kind == PeerRequest::kReport)
+      return encode_peer_report(cluster_.codec, cluster_.report);
     cluster_.check_requests.insert(body);
-    if (!cluster_.others.at(id).completes_check) return std::string(kStillChecking);
+    if (!cluster_.others.at(id).completes_check) return response_tag(PeerRequest::kCheck);
     return encode_member_list(cluster_.codec, kDamaged.cluster, cluster_.report.members);
   }
 

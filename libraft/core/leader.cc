@@ -33,15 +33,16 @@ void queue_early_reads(Leader& leader, SharedState& shared) {
 
 void answer_confirmed_reads(Leader& leader, SharedState& shared) {
   if (leader.reads.empty() && !shared.options.lease_reads) return;
-  const auto round_of_quorum = [&](std::uint64_t Progress::* round) {
+  const auto round_of_quorum = [&](std::uint64_t Progress::Rounds::* round) {
     return quorum_value(shared.membership(), [&](NodeId id) {
       if (id == shared.self) return leader.round;
       const auto peer = leader.peers.find(id);
-      return peer == leader.peers.end() ? 0 : peer->second.*round;
+      return peer == leader.peers.end() ? 0 : peer->second.rounds.*round;
     });
   };
-  const std::uint64_t confirmed = round_of_quorum(&Progress::round);
-  const std::uint64_t promised = leader.lease.rounds.empty() ? 0 : round_of_quorum(&Progress::promised_round);
+  const std::uint64_t confirmed = round_of_quorum(&Progress::Rounds::confirmed);
+  const std::uint64_t promised =
+      leader.lease.rounds.empty() ? 0 : round_of_quorum(&Progress::Rounds::promised);
   while (!leader.lease.rounds.empty() && leader.lease.rounds.front().first <= promised) {
     leader.lease.confirmed_tick = leader.lease.rounds.front().second;
     leader.lease.rounds.pop_front();
@@ -184,7 +185,7 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
     leader.heartbeat_ticks = 0;
     if (shared.options.lease_reads) begin_read_round(leader, shared);
     for (auto& [peer, progress] : leader.peers) {
-      progress.loss_check_due = true;
+      progress.loss.is_due = true;
       send_heartbeat(progress, shared, peer, leader.round);
     }
   }

@@ -91,7 +91,8 @@ std::optional<NodeId> best_successor(const Leader& leader, const SharedState& sh
 bool in_sync(const Leader& leader, const SharedState& shared, NodeId id) {
   if (id == shared.self) return true;
   const auto peer = leader.peers.find(id);
-  if (peer == leader.peers.end() || peer->second.probing() || peer->second.match() == Index()) return false;
+  if (peer == leader.peers.end() || !peer->second.is_replicating() || peer->second.match() == Index())
+    return false;
   return peer->second.match() + shared.options.caught_up_entries >= shared.log.last().index;
 }
 

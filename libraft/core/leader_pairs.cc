@@ -14,7 +14,7 @@ bool is_pair(const Progress& progress, const SharedState& shared, NodeId peer) {
   const Membership& members = shared.membership();
   const bool is_changing = members.joint() || shared.configurations.newest().index > shared.commit;
   const bool are_voters = is_in(members.voters, shared.self) && is_in(members.voters, peer);
-  return progress.commits_announced && !is_changing && are_voters && members.voters.size() <= 3;
+  return progress.pair.is_supported && !is_changing && are_voters && members.voters.size() <= 3;
 }
 
 /// Whether an announced entry will soon be committed, also if the follower that was told of it fails. A read
@@ -22,7 +22,8 @@ bool is_pair(const Progress& progress, const SharedState& shared, NodeId peer) {
 /// disk or a connection that takes many times as long.
 bool keeps_pace(const Progress& peer, const SharedState& shared, NodeId id) {
   if (!shared.membership().is_voter(id) || !responds(peer, shared)) return true;
-  const bool is_behind = peer.probing() || peer.match() + shared.options.caught_up_entries < shared.commit;
+  const bool is_behind =
+      !peer.is_replicating() || peer.match() + shared.options.caught_up_entries < shared.commit;
   return !is_behind && peer.delay_ms <= (kPaceFactor * shared.link_delay_ms) + shared.to_ms(1);
 }
 
@@ -39,7 +40,7 @@ bool voters_keep_pace(const Leader& leader, const SharedState& shared) {
 }
 
 bool needs_announcement(const Progress& peer, const SharedState& shared, NodeId id, Index index) {
-  return index > std::max(peer.announced, peer.commit_sent) && responds(peer, shared) &&
+  return index > std::max(peer.pair.announced, peer.commit.sent) && responds(peer, shared) &&
          is_pair(peer, shared, id);
 }
 
@@ -53,8 +54,8 @@ void announce_durable(Leader& leader, SharedState& shared) {
       voters_keep_pace(leader, shared) ? shared.durable : std::min(shared.durable, shared.commit);
   for (auto& [id, peer] : leader.peers) {
     if (!needs_announcement(peer, shared, id, index)) continue;
-    peer.announced = index;
-    shared.send(id, ReadIndexReply{shared.term(), kDurableAnnouncement, peer.announced}, When::kNow);
+    peer.pair.announced = index;
+    shared.send(id, ReadIndexReply{shared.term(), kDurableAnnouncement, peer.pair.announced}, When::kNow);
   }
 }
 
@@ -75,7 +76,7 @@ std::uint32_t ticks_without_announcement(const Leader& leader, const SharedState
 
 Index highest_announced(const Leader& leader, const SharedState& shared) {
   Index highest = shared.commit;
-  for (const auto& [id, peer] : leader.peers) highest = std::max(highest, peer.announced);
+  for (const auto& [id, peer] : leader.peers) highest = std::max(highest, peer.pair.announced);
   return highest;
 }
 
@@ -84,8 +85,9 @@ Index highest_announced(const Leader& leader, const SharedState& shared) {
 Index index_of(const PendingRead& read, const Leader& leader) {
   Index highest = read.index;
   for (const auto& [id, peer] : leader.peers) {
-    const Index durable = peer.report.round >= read.round ? peer.report.durable : peer.announced;
-    highest = std::max(highest, std::min({read.announced, peer.announced, durable}));
+    const Index durable =
+        peer.pair.report.round >= read.round ? peer.pair.report.durable : peer.pair.announced;
+    highest = std::max(highest, std::min({read.announced, peer.pair.announced, durable}));
   }
   return highest;
 }

@@ -23,7 +23,7 @@ void send_entries(Progress& progress, SharedState& shared, NodeId peer, std::vec
                        .commit = shared.commit,
                        .round = round,
                        .entries = std::move(entries)};
-  progress.commit_sent = progress.commit_followed = shared.commit;
+  progress.commit.sent = progress.commit.after_entries = shared.commit;
   if (append.entries.empty()) {
     progress.on_probe_sent();
   } else {
@@ -38,7 +38,7 @@ void send_entries(Progress& progress, SharedState& shared, NodeId peer, std::vec
 void check_for_lost_entries(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round) {
   if (shared.log.term_at(progress.next().previous())) {
     send_entries(progress, shared, peer, {}, round);
-  } else if (!progress.awaits_snapshot()) {
+  } else {
     progress.begin_snapshot();
     shared.out.snapshot_peers.push_back(peer);
   }
@@ -50,17 +50,17 @@ void check_for_lost_entries(Progress& progress, SharedState& shared, NodeId peer
 /// entries again.
 void on_acknowledged_entry_rejected(Leader& leader, Progress& progress, SharedState& shared, NodeId peer,
                                     const AppendReply& reply, Index last) {
-  const auto& proof = progress.loss_proof;
+  const auto& proof = progress.loss.proof;
   if (progress.awaits_snapshot() || (proof && reply.round < proof->round)) return;
   leader.round_due = true;
   if (!proof || reply.match > proof->match) {
-    progress.loss_proof = {.round = leader.round + 1, .match = progress.match()};
+    progress.loss.proof = {.round = leader.round + 1, .match = progress.match()};
     return;
   }
   shared.out.lost_entries.push_back({.peer = peer, .acknowledged = progress.match(), .last = last});
   progress.on_acknowledged_entries_lost(last.next());
-  progress.loss_proof.reset();
-  progress.first_valid_round = leader.round + 1;
+  progress.loss.proof.reset();
+  progress.loss.first_valid_round = leader.round + 1;
 }
 
 /// A heartbeat commits only what the peer has acknowledged. A peer with a slow disk applies more than that,
@@ -69,8 +69,8 @@ void on_acknowledged_entry_rejected(Leader& leader, Progress& progress, SharedSt
 bool awaits_commit_of_unacknowledged(const Progress& progress, const SharedState& shared) {
   const Index sent = progress.next().previous();
   const bool may_be_slow = shared.exceeds_patience(progress.delay_ms) || progress.match() == Index();
-  return may_be_slow && !progress.probing() && !progress.idle() &&
-         progress.commit_followed < std::min(shared.commit, sent) && shared.log.term_at(sent);
+  return may_be_slow && progress.is_replicating() && !progress.idle() &&
+         progress.commit.after_entries < std::min(shared.commit, sent) && shared.log.term_at(sent);
 }
 
 }  // namespace
@@ -80,7 +80,7 @@ void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::u
       .term = shared.term(), .previous = {}, .commit = shared.commit, .round = round, .entries = {}};
   if (const auto term = shared.log.term_at(progress.match())) append.previous = {progress.match(), *term};
   append.may_overtake = true;
-  progress.commit_sent = std::min(shared.commit, progress.match());
+  progress.commit.sent = std::min(shared.commit, progress.match());
   shared.send(peer, std::move(append), When::kNow);
 }
 
@@ -97,7 +97,7 @@ void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64
       return;
     }
     if (progress.next() > last || progress.has_probed_with_entries()) {
-      if (!progress.probing()) break;
+      if (progress.is_replicating()) break;
       send_entries(progress, shared, peer, {}, round);
       return;
     }
@@ -124,17 +124,19 @@ void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendRepl
   progress.heard_at = shared.tick;
   if (reply.success) {
     progress.delay_ms = reply.delay_ms;
-    progress.commits_announced = reply.hint.term != Term();
-    if (progress.commits_announced && progress.report.round <= reply.round && reply.round <= leader.round)
-      progress.report = {.round = reply.round, .durable = reply.hint.index};
+    progress.pair.is_supported = reply.hint.term != Term();
+    if (progress.pair.is_supported && progress.pair.report.round <= reply.round &&
+        reply.round <= leader.round)
+      progress.pair.report = {.round = reply.round, .durable = reply.hint.index};
   }
   if (reply.round <= leader.round) {
-    if (reply.round == leader.round && progress.round < reply.round) on_round_confirmed(leader, shared, from);
-    progress.round = std::max(progress.round, reply.round);
+    if (reply.round == leader.round && progress.rounds.confirmed < reply.round)
+      on_round_confirmed(leader, shared, from);
+    progress.rounds.confirmed = std::max(progress.rounds.confirmed, reply.round);
     if (reply.promise_ms >= shared.to_ms(shared.options.election_ticks))
-      progress.promised_round = std::max(progress.promised_round, reply.round);
+      progress.rounds.promised = std::max(progress.rounds.promised, reply.round);
   }
-  if (reply.round < progress.first_valid_round) return;
+  if (reply.round < progress.loss.first_valid_round) return;
   if (!reply.success) {
     const EntryId agree = shared.log.newest_at_most(std::min(reply.hint.index, reply.match), reply.hint.term);
     if (reply.match <= progress.match()) {
@@ -147,8 +149,8 @@ void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendRepl
   if (reply.match > shared.log.last().index) return;  // acknowledges entries that were never sent
   if (progress.on_accepted(reply.match)) return;
   progress.on_heartbeat_response();
-  const bool may_have_lost_entries = progress.match() < shared.log.last().index && !progress.probing();
-  if (std::exchange(progress.loss_check_due, false) && may_have_lost_entries && !progress.reading_log) {
+  const bool may_have_lost_entries = progress.match() < shared.log.last().index && progress.is_replicating();
+  if (std::exchange(progress.loss.is_due, false) && may_have_lost_entries && !progress.reading_log) {
     check_for_lost_entries(progress, shared, from, leader.round);
   }
 }

@@ -40,7 +40,8 @@ void transfer_to_any(Leader& leader, bool needs_faster_voter) {
 
 bool is_suitable(const Transfer& transfer, NodeId id, const Progress& peer, const SharedState& shared) {
   if (transfer.target) return id == transfer.target;
-  if (!shared.membership().is_voter(id) || peer.round < transfer.round || !peer.heard_at) return false;
+  if (!shared.membership().is_voter(id) || peer.rounds.confirmed < transfer.round || !peer.heard_at)
+    return false;
   if (std::ranges::find(transfer.tried, id) != transfer.tried.end()) return false;
   if (transfer.needs_faster_voter) return is_clearly_faster(peer, shared);
   // A slow successor is better than none.

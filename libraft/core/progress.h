@@ -1,4 +1,4 @@
-// What a leader knows about the log of one peer, and how much it may send without an acknowledgement.
+// What a leader knows about one peer, and how much it may send to it without an acknowledgement.
 #pragma once
 
 #include <algorithm>
@@ -6,43 +6,64 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <variant>
 
 #include "libraft/core/options.h"
 #include "libraft/core/types.h"
 
 namespace raft {
 
-/// The state of one peer, as known to the leader. First the leader probes for the last entry that matches,
-/// one message at a time. From then on it sends entries without waiting for responses, within the limits for
-/// unacknowledged messages and bytes.
+/// The leader's view of one peer. Its log is known to match the leader's up to match(), and next() is the
+/// first entry to send. What may be sent depends on which of three states the peer is in:
+///
+///     state      the leader sends                 until                            and continues in
+///     Probe      one message at a time            the entry before next() matches  Replicate
+///     Replicate  entries, without waiting for     the peer rejects a message       Probe
+///                responses
+///     Snapshot   no entries                       the snapshot is installed        Replicate
+///                                                 its transfer fails               Probe
+///
+/// A peer begins in Probe. It enters Snapshot from both other states, when it needs an entry that the log no
+/// longer has. Heartbeats are sent in all states.
+///
+/// Invariants:
+/// - match() < next().
+/// - match() never decreases, unless the peer's disk is proven to have lost entries.
+/// - Only in Replicate does next() advance when entries are sent. The messages in flight then end after
+///   match(), and the last one ends just before next().
 class Progress {
  public:
   explicit Progress(Index leader_last) : next_(leader_last.next()) {}
 
   [[nodiscard]] Index match() const { return match_; }
   [[nodiscard]] Index next() const { return next_; }
-  [[nodiscard]] bool probing() const { return probing_; }
+  [[nodiscard]] bool is_replicating() const { return std::holds_alternative<Replicate>(state_); }
+  [[nodiscard]] bool awaits_snapshot() const { return std::holds_alternative<Snapshot>(state_); }
   /// True if the entries at next() were sent as a probe. They may still be in transit when a heartbeat has
   /// overtaken them and is answered, so the probe is repeated without them.
-  [[nodiscard]] bool has_probed_with_entries() const { return probing_ && probed_at_ == next_; }
-  /// True while a snapshot is being sent. The peer is sent no entries meanwhile.
-  [[nodiscard]] bool awaits_snapshot() const { return awaits_snapshot_; }
-  /// True if all entries that were sent are acknowledged.
-  [[nodiscard]] bool idle() const { return !probing_ && inflight_.empty(); }
-  /// True if the peer is idle, and has been told nothing from which it knows that its entries up to `commit`
+  [[nodiscard]] bool has_probed_with_entries() const {
+    const auto* const probe = std::get_if<Probe>(&state_);
+    return probe != nullptr && probe->entries_sent_at == next_;
+  }
+  /// True if the peer is in Replicate, and has acknowledged all entries that were sent.
+  [[nodiscard]] bool idle() const {
+    const auto* const replicate = std::get_if<Replicate>(&state_);
+    return replicate != nullptr && replicate->inflight.empty();
+  }
+  /// True if the peer is idle, and has been told nothing from which it knows that its entries up to `index`
   /// are committed.
-  [[nodiscard]] bool lacks_commit(Index commit) const {
-    return idle() && std::max(commit_sent, announced) < std::min(commit, match_);
+  [[nodiscard]] bool lacks_commit(Index index) const {
+    return idle() && std::max(commit.sent, pair.announced) < std::min(index, match_);
   }
   /// True if another AppendEntries message with entries may be sent now.
   [[nodiscard]] bool may_send(const CoreOptions& options) const;
 
-  /// The entry before next() is expected to match. If it does not, the rejection starts the probing.
-  void skip_probing() { probing_ = false; }
+  /// Enters Replicate before anything was sent, because the entry before next() is expected to match.
+  void skip_probing();
   /// Entries up to `last` with `bytes` payload bytes were sent.
   void on_entries_sent(Index last, std::size_t bytes);
-  /// A message without entries was sent, to find out whether the entry before `next` matches.
-  void on_probe_sent() { probe_unanswered_ = probing_; }
+  /// A message without entries was sent, to find out whether the entry before next() matches.
+  void on_probe_sent();
   /// The peer's log matches the leader's up to `match`. Returns true if it did not reach as far before.
   bool on_accepted(Index match);
   /// The peer has rejected a message, because its log does not match at `rejected_previous`. The leader
@@ -56,61 +77,81 @@ class Progress {
   /// the next heartbeat starts another attempt.
   void end_snapshot(std::optional<Index> match);
   /// The peer has responded to a heartbeat. If a probe was lost, it may be sent again.
-  void on_heartbeat_response() { probe_unanswered_ = false; }
+  void on_heartbeat_response();
 
-  /// Old entries are being read from disk for this peer.
-  bool reading_log = false;
+  /// The newest read rounds that the peer has confirmed. `promised` is never above `confirmed`.
+  struct Rounds {
+    std::uint64_t confirmed = 0;
+    std::uint64_t promised = 0;  ///< with a promise on which a lease can rely
+  };
+
+  /// The newest commit index that the peer was sent.
+  struct CommitSent {
+    Index sent;           ///< in any message
+    Index after_entries;  ///< not in a heartbeat, which may overtake the entries
+  };
+
+  /// Detects entries that were lost in transit, or by the peer's disk (leader_replies.cc).
+  struct LossCheck {
+    /// The peer had acknowledged the entries up to `match` before read round `round` was started. If it
+    /// rejects one of them in this round or a later one, its disk has lost it.
+    struct Proof {
+      std::uint64_t round = 0;
+      Index match;
+    };
+
+    bool is_due = false;  ///< a heartbeat was sent, and its response may show that entries were lost
+    std::optional<Proof> proof;
+    /// Responses from earlier read rounds are outdated: since then, the peer's disk has lost entries.
+    std::uint64_t first_valid_round = 0;
+  };
+
+  /// Lets a peer that forms a quorum with the leader commit by itself (leader_pairs.cc).
+  struct Pair {
+    /// When the peer responded to read round `round`, none of its entries after `durable` had been durable.
+    struct Report {
+      std::uint64_t round = 0;
+      Index durable;
+    };
+
+    bool is_supported = false;  ///< its last successful response has shown that it understands announcements
+    Index announced;            ///< the newest index that was announced to it as durable
+    Report report;
+  };
+
   /// The peer has responded since the last quorum check.
   bool active = true;
-  /// A heartbeat was sent. Its response may show that entries were lost.
-  bool loss_check_due = false;
-  /// The newest read round that this peer has confirmed.
-  std::uint64_t round = 0;
-  /// The newest read round that it has confirmed with a promise on which a lease can rely.
-  std::uint64_t promised_round = 0;
   /// The tick of its last response. Empty if there was none, or if it has closed its connection since.
   std::optional<std::uint64_t> heard_at;
   std::uint64_t delay_ms = 0;  ///< see AppendReply
-  /// Responses from earlier read rounds are outdated: since then, the peer's disk has lost entries.
-  std::uint64_t first_valid_round = 0;
-  /// The peer had acknowledged the entries up to `match` before read round `round` was started. If it rejects
-  /// one of them in this round or a later one, its disk has lost it.
-  struct LossProof {
-    std::uint64_t round = 0;
-    Index match;
-  };
-  std::optional<LossProof> loss_proof;
-  /// The newest commit index that was sent to this peer.
-  Index commit_sent;
-  /// The same without heartbeats, which do not follow the entries.
-  Index commit_followed;
-  /// The newest index that was announced to it as durable (leader_pairs.cc).
-  Index announced;
-  /// Its last successful response has shown that it understands such announcements.
-  bool commits_announced = false;
-  /// When it responded to read round `round`, none of its entries after `durable` had been durable.
-  struct DurableReport {
-    std::uint64_t round = 0;
-    Index durable;
-  };
-  DurableReport report;
+  /// Old entries are being read from disk for this peer. The read may outlast a change of state.
+  bool reading_log = false;
+  Rounds rounds;
+  CommitSent commit;
+  LossCheck loss;
+  Pair pair;
 
  private:
-  struct InflightAppend {
-    Index last;
-    std::size_t bytes;
+  struct Probe {
+    bool is_unanswered;
+    std::optional<Index> entries_sent_at;  // next_, when the last probe with entries was sent
   };
+  struct Replicate {
+    struct Append {
+      Index last;
+      std::size_t bytes;
+    };
+    std::deque<Append> inflight;
+    std::size_t inflight_bytes;
+  };
+  struct Snapshot {};
 
-  void begin_probing();
+  void probe_at(Index next);
+  void check_invariants() const;
 
   Index match_;
   Index next_;
-  bool probing_ = true;
-  bool probe_unanswered_ = false;   // a probe was sent and not answered yet
-  std::optional<Index> probed_at_;  // next_, when the last probe with entries was sent
-  bool awaits_snapshot_ = false;
-  std::deque<InflightAppend> inflight_;
-  std::size_t inflight_bytes_ = 0;
+  std::variant<Probe, Replicate, Snapshot> state_ = Probe();
 };
 
 }  // namespace raft

@@ -207,7 +207,7 @@ TEST_F(Handover, APredecessorIsSentEntriesAtOnceButCountsAsCaughtUpOnlyWhenItAns
   ASSERT_TRUE(cluster_.leads(kB));
   const Core& core = cluster_.core(kB);
   const auto& leader = std::get<Leader>(core.role());
-  EXPECT_FALSE(leader.peers.at(kA).probing());
+  EXPECT_TRUE(leader.peers.at(kA).is_replicating());
   EXPECT_FALSE(in_sync(leader, core.shared(), kA));
   cluster_.heal();
   cluster_.tick_all(kElectionTicks / 2);

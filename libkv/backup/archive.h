@@ -11,6 +11,7 @@
 #include "libkv/backup/catalog.h"
 #include "libkv/backup/segment.h"
 #include "libkv/directory/backup_notes.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/result.h"
 
 namespace kv::backup {
@@ -106,9 +107,6 @@ class KV_EXPORT ArchiveWriter {
   /// `directory` must exist.
   ArchiveWriter(std::string directory, std::uint64_t cluster, std::uint64_t member)
       : directory_(std::move(directory)), cluster_(cluster), member_(member) {}
-  ~ArchiveWriter() { close(); }
-  ArchiveWriter(const ArchiveWriter&) = delete;
-  ArchiveWriter& operator=(const ArchiveWriter&) = delete;
 
   /// Writes a run of consecutive entries. It is durable when the function returns. After an error, which may
   /// be temporary, write the same entries again: a new segment then begins with them. Errors: kNoSpace, kIo,
@@ -118,13 +116,12 @@ class KV_EXPORT ArchiveWriter {
  private:
   [[nodiscard]] raft::Result<void> open_segment(raft::Index first);
   [[nodiscard]] raft::Result<void> append(std::string_view bytes);
-  void close();
 
   const std::string directory_;
   const std::uint64_t cluster_;
   const std::uint64_t member_;
   SegmentId segment_;
-  int fd_ = -1;
+  raft::Descriptor file_;
   std::uint64_t size_ = 0;
   std::uint64_t runs_ = 0;
   raft::Index next_;  // the entry that continues the segment

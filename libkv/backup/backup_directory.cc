@@ -12,6 +12,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/snapshot/stream_reader.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
@@ -153,9 +154,8 @@ bool BackupDirectory::is_half_set_aside(const History& history) const {
 
 raft::Result<void> BackupDirectory::set_aside(const History& history,
                                               void (*warn)(const std::string&)) const {
-  const int fd = ::open(root_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  ::flock(fd, LOCK_EX);  // some network file systems cannot lock directories
-  const std::shared_ptr<void> lock(nullptr, [fd](void*) { ::close(fd); });
+  const raft::Descriptor lock(::open(root_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  ::flock(*lock, LOCK_EX);  // some network file systems cannot lock directories
   if (current(history.cluster) != history) return {};
   // The archive can be another file system, so it has a subdirectory of its own.
   const std::string name = "/" + subdirectory_name(history);

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/duration.h"
 #include "libraft/base/edit_distance.h"
@@ -378,11 +379,10 @@ std::string settings_path() {
 }
 
 std::optional<Settings> read_settings(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0 && (errno == ENOENT || errno == ENOTDIR)) return std::nullopt;
-  if (fd < 0) return Settings{.errors = {"cannot be read: " + std::generic_category().message(errno)}};
-  const auto text = raft::read_at(fd, 0, kSettingsBytesMax + 1, path);
-  ::close(fd);
+  const raft::Descriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  if (!file && (errno == ENOENT || errno == ENOTDIR)) return std::nullopt;
+  if (!file) return Settings{.errors = {"cannot be read: " + std::generic_category().message(errno)}};
+  const auto text = raft::read_at(*file, 0, kSettingsBytesMax + 1, path);
   // A write to a full disk leaves such a file, and its defaults would drop the remote without an alarm.
   if (text && raft::text_of_file(*text).value_or(*text).find_first_not_of(" \t\r\n") == std::string::npos)
     return Settings{.errors = {"is empty"}};

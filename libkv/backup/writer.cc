@@ -42,16 +42,16 @@ bool is_intact_at(const std::string& path, int fd, std::uint64_t size) {
 raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
   const raft::Index first = entries.front().index;
   // After this process was resumed from a snapshot of its machine, it would overwrite what it wrote later.
-  if (fd_ >= 0 && std::cmp_greater(status_of(fd_).st_size, size_))
+  if (file_ && std::cmp_greater(status_of(*file_).st_size, size_))
     return raft::fail(raft::ErrorCode::kAlreadyExists, segment_name(segment_),
                       "another process has written to it");
   // Old segments are deleted regularly, and an idle member may still have one open.
-  if (fd_ >= 0 && (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns ||
-                   !is_intact_at(directory_ + "/" + segment_name(segment_), fd_, size_)))
-    close();
-  if (fd_ < 0) RETURN_IF_ERROR(open_segment(first));
+  if (file_ && (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns ||
+                !is_intact_at(directory_ + "/" + segment_name(segment_), *file_, size_)))
+    file_.reset();
+  if (!file_) RETURN_IF_ERROR(open_segment(first));
   if (auto written = append(encode_run(segment_, entries)); !written) {
-    close();  // what was written of the run is ignored
+    file_.reset();  // what was written of the run is ignored
     return written;
   }
   ++runs_;
@@ -63,28 +63,25 @@ raft::Result<void> ArchiveWriter::open_segment(raft::Index first) {
   segment_ = {.cluster = cluster_, .first = first, .member = member_};
   const std::string path = directory_ + "/" + segment_name(segment_);
   // A file with this name lacks this entry, so it is incomplete or damaged, and is written again.
-  fd_ = ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd_ < 0) return errno_error(path);
-  if (::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    close();
+  file_.reset(::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (!file_) return errno_error(path);
+  if (::flock(*file_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    file_.reset();
     return raft::fail(raft::ErrorCode::kAlreadyExists, path, "another process is writing it");
   }
   size_ = 0;
   runs_ = 0;
-  auto begun = ::ftruncate(fd_, 0) == 0 ? append(encode_segment_header(segment_)) : errno_error(path);
+  auto begun = ::ftruncate(*file_, 0) == 0 ? append(encode_segment_header(segment_)) : errno_error(path);
   if (begun) begun = raft::sync_path(directory_);
-  if (!begun) close();
+  if (!begun) file_.reset();
   return begun;
 }
 
 raft::Result<void> ArchiveWriter::append(std::string_view bytes) {
   const std::string path = directory_ + "/" + segment_name(segment_);
   size_ += bytes.size();
-  return raft::write_all(fd_, bytes) && ::fdatasync(fd_) == 0 ? raft::Result<void>() : errno_error(path);
-}
-
-void ArchiveWriter::close() {
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  return raft::write_all(*file_, bytes) && ::fdatasync(*file_) == 0 ? raft::Result<void>()
+                                                                    : errno_error(path);
 }
 
 }  // namespace kv::backup

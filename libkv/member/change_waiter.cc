@@ -18,24 +18,18 @@
 
 namespace kv::member {
 
-ChangeWaiter::~ChangeWaiter() {
-  for (const int descriptor : {wakeups_, changes_}) {
-    if (descriptor >= 0) ::close(descriptor);
-  }
-}
-
 raft::Result<void> ChangeWaiter::open() {
-  wakeups_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (wakeups_ >= 0) return {};
+  wakeups_.reset(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (wakeups_) return {};
   return raft::fail(raft::socket_error("event loop", {errno, std::generic_category()}));
 }
 
 bool ChangeWaiter::watch(const std::vector<std::string>& directories) {
-  if (changes_ < 0) changes_ = ::inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+  if (!changes_) changes_.reset(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
   const auto add = [this](const std::filesystem::path& path, std::uint32_t events) {
-    return ::inotify_add_watch(changes_, path.c_str(), events | IN_MOVE_SELF | IN_MASK_ADD) >= 0;
+    return ::inotify_add_watch(*changes_, path.c_str(), events | IN_MOVE_SELF | IN_MASK_ADD) >= 0;
   };
-  return changes_ >= 0 && std::ranges::all_of(directories, [&](const std::filesystem::path& directory) {
+  return changes_ && std::ranges::all_of(directories, [&](const std::filesystem::path& directory) {
            // A member need not have the permission to read these.
            for (auto above = directory.parent_path(); above.has_relative_path(); above = above.parent_path())
              add(above, 0);
@@ -44,7 +38,7 @@ bool ChangeWaiter::watch(const std::vector<std::string>& directories) {
 }
 
 void ChangeWaiter::wait(std::chrono::milliseconds limit, int descriptor) const {
-  std::array<pollfd, 3> sources{{{wakeups_, POLLIN, 0}, {changes_, POLLIN, 0}, {descriptor, POLLIN, 0}}};
+  std::array<pollfd, 3> sources{{{*wakeups_, POLLIN, 0}, {*changes_, POLLIN, 0}, {descriptor, POLLIN, 0}}};
   ::poll(sources.data(), sources.size(),
          static_cast<int>(std::clamp<std::int64_t>(limit.count(), 0, INT_MAX)));
   std::array<char, 4096> events{};
@@ -54,7 +48,7 @@ void ChangeWaiter::wait(std::chrono::milliseconds limit, int descriptor) const {
 }
 
 void ChangeWaiter::wake() const {
-  ::eventfd_write(wakeups_, 1);
+  ::eventfd_write(*wakeups_, 1);
 }
 
 }  // namespace kv::member

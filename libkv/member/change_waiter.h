@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/result.h"
 
 namespace kv::member {
@@ -12,13 +13,6 @@ namespace kv::member {
 /// Waits for other threads, and for changes in directories. Thread: one at a time, except for wake().
 class ChangeWaiter {
  public:
-  ChangeWaiter() = default;
-  ~ChangeWaiter();
-  ChangeWaiter(const ChangeWaiter&) = delete;
-  ChangeWaiter& operator=(const ChangeWaiter&) = delete;
-  ChangeWaiter(ChangeWaiter&&) = delete;
-  ChangeWaiter& operator=(ChangeWaiter&&) = delete;
-
   /// Must be called first. Fails with kUnavailable if there is no free descriptor.
   raft::Result<void> open();
   /// From now on, wait() ends when a file in one of these directories is added, replaced or removed, or when
@@ -31,8 +25,8 @@ class ChangeWaiter {
   void wake() const;
 
  private:
-  int wakeups_ = -1;
-  int changes_ = -1;
+  raft::Descriptor wakeups_;
+  raft::Descriptor changes_;
 };
 
 }  // namespace kv::member

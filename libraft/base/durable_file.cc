@@ -8,37 +8,81 @@
 #include <cstdio>
 #include <utility>
 
+#include "libraft/base/descriptor.h"
+#include "libraft/base/file_place.h"
 #include "libraft/base/system_error.h"
 
 namespace raft {
-Result<void> sync_parent(const std::string& path) {
-  const std::string directory = std::filesystem::path(path).parent_path().string();
-  return sync_path(directory.empty() ? "." : directory);
+namespace {
+
+std::string directory_above(const std::string& path) {
+  const std::string parent = std::filesystem::path(path).parent_path().string();
+  return parent.empty() ? "." : parent;
 }
 
-Result<void> sync_path(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return fail(system_error(path, errno));
-  const int failed = ::fsync(fd) != 0 ? errno : 0;
-  ::close(fd);
-  if (failed != 0) return fail(system_error(path, failed));
+}  // namespace
+
+FilePlace::FilePlace(const std::string& whole_path) : FilePlace(whole_path, AT_FDCWD, whole_path) {}
+
+FilePlace::FilePlace(std::string whole_path, int held, std::string relative)
+    : path(std::move(whole_path)), directory(held), name(std::move(relative)) {}
+
+FilePlace FilePlace::parent() const {
+  FilePlace result = *this;
+  result.path = directory_above(path);
+  result.name = directory_above(name);
+  return result;
+}
+
+Owner FilePlace::owner() const {
+  return directory == AT_FDCWD ? Owner::kCaller : Owner::kOfDirectory;
+}
+
+Result<void> sync_path(const FilePlace& place) {
+  const Descriptor file(::openat(place.directory, place.name.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file || ::fsync(*file) != 0) return fail(system_error(place.path, errno));
   return {};
 }
 
+Result<void> create_synced(const FilePlace& place, Owner owner,
+                           const std::function<Result<void>(int fd)>& fill) {
+  const Descriptor file(
+      create_file_at(place.directory, place.name, O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR, owner));
+  if (!file) return fail(system_error(place.path, errno));
+  RETURN_IF_ERROR(fill(*file));
+  if (::fsync(*file) != 0) return fail(system_error(place.path, errno));
+  return {};
+}
+
+Result<void> write_durably(const FilePlace& place, std::string_view text, Owner owner) {
+  const FilePlace temporary(place.path + ".new", place.directory, place.name + ".new");
+  ::unlinkat(temporary.directory, temporary.name.c_str(), 0);  // it may have another owner or mode
+  RETURN_IF_ERROR(create_synced(temporary, owner, [&](int fd) {
+    return write_all(fd, text) ? Result<void>() : fail(system_error(temporary.path, errno));
+  }));
+  return rename_durably(temporary, place);
+}
+
+Result<void> rename_durably(const FilePlace& from, const FilePlace& to) {
+  if (::renameat(from.directory, from.name.c_str(), to.directory, to.name.c_str()) != 0)
+    return fail(system_error(to.path, errno));
+  return sync_path(to.parent());
+}
+
+Result<void> sync_path(const std::string& path) {
+  return sync_path(FilePlace(path));
+}
+
+Result<void> sync_parent(const std::string& path) {
+  return sync_path(FilePlace(path).parent());
+}
+
 Result<void> write_durably(const std::string& path, std::string_view text, Owner owner) {
-  const std::string temporary = path + ".new";
-  ::unlink(temporary.c_str());  // an earlier one may have another owner or mode
-  const int fd = create_file_at(AT_FDCWD, temporary, O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR, owner);
-  if (fd < 0) return fail(system_error(temporary, errno));
-  const int failed = write_all(fd, text) && ::fsync(fd) == 0 ? 0 : errno;
-  ::close(fd);
-  if (failed != 0) return fail(system_error(temporary, failed));
-  return rename_durably(temporary, path);
+  return write_durably(FilePlace(path), text, owner);
 }
 
 Result<void> rename_durably(const std::string& from, const std::string& to) {
-  if (::rename(from.c_str(), to.c_str()) != 0) return fail(system_error(to, errno));
-  return sync_parent(to);
+  return rename_durably(FilePlace(from), FilePlace(to));
 }
 
 Result<void> create_directories_durably(const std::string& path, Owner owner) {

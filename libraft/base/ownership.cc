@@ -4,8 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <filesystem>
+
+#include "libraft/base/descriptor.h"
 
 namespace raft {
 namespace {
@@ -15,15 +16,12 @@ template <class Create, class Give>
 int create_and_give(int directory, const std::filesystem::path& path, Owner owner, Create create, Give give) {
   if (owner == Owner::kCaller || ::geteuid() != 0) return create(directory, path.c_str());
   const std::filesystem::path above = path.has_parent_path() ? path.parent_path() : ".";
-  const int parent = ::openat(directory, above.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-  if (parent < 0) return -1;
+  const Descriptor parent(::openat(directory, above.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!parent) return -1;
   const std::filesystem::path name = path.filename();
-  const int created = create(parent, name.c_str());
-  const int error = errno;
-  if (struct stat found{}; created >= 0 && ::fstat(parent, &found) == 0 && found.st_uid != 0)
-    static_cast<void>(give(parent, name.c_str(), created, found));
-  ::close(parent);
-  errno = error;
+  const int created = create(*parent, name.c_str());
+  if (struct stat found{}; created >= 0 && ::fstat(*parent, &found) == 0 && found.st_uid != 0)
+    static_cast<void>(give(*parent, name.c_str(), created, found));
   return created;
 }
 

@@ -6,12 +6,13 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <mutex>
 #include <ratio>
 #include <system_error>
 
+#include "libraft/base/descriptor.h"
+#include "libraft/base/file_place.h"
 #include "libraft/base/system_error.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_lock.h"
@@ -21,37 +22,9 @@
 namespace raft {
 namespace {
 
-constexpr mode_t kPrivateFile = S_IRUSR | S_IWUSR;
-
 /// Converts the return value of a system call on `path`, and errno, to a Result.
 Result<void> checked_call(int result, const std::string& path) {
   return result == 0 ? Result<void>() : fail(system_error(path, errno));
-}
-
-/// Calls `use` with `fd`, which a system call has just returned for `path`, and closes it.
-template <class Use>
-auto with_file(int fd, const std::string& path, const Use& use) -> decltype(use(fd)) {
-  if (fd < 0) return fail(system_error(path, errno));
-  auto result = use(fd);
-  ::close(fd);
-  return result;
-}
-
-Result<void> sync_place(const FilePlace& place) {
-  return with_file(::openat(place.directory, place.name.c_str(), O_RDONLY | O_CLOEXEC), place.path,
-                   [&](int fd) { return checked_call(::fsync(fd), place.path); });
-}
-
-/// Creates a file, lets `fill` write to it, and syncs it.
-template <class Fill>
-Result<void> create_filled(const FilePlace& place, const Fill& fill) {
-  const int fd =
-      create_file_at(place.directory, place.name, O_WRONLY | O_CLOEXEC, kPrivateFile, Owner::kOfDirectory);
-  return with_file(fd, place.path, [&](int /*fd*/) -> Result<void> {
-    RETURN_IF_ERROR(fill(
-        [&](std::string_view bytes) { return checked_call(write_all(fd, bytes) ? 0 : -1, place.path); }));
-    return checked_call(::fsync(fd), place.path);
-  });
 }
 
 class MachineFiles final : public FileSystem {
@@ -130,11 +103,7 @@ class MachineFiles final : public FileSystem {
 
   Result<void> write(const std::string& path, std::string_view text) override {
     const auto held = held_directories();
-    const FilePlace temporary = held->find(path + ".new");
-    ::unlinkat(temporary.directory, temporary.name.c_str(),
-               0);  // an earlier one may have another owner or mode
-    RETURN_IF_ERROR(create_filled(temporary, [text](const auto& append) { return append(text); }));
-    return rename(temporary.path, path);
+    return write_durably(held->find(path), text, Owner::kOfDirectory);
   }
 
   Result<void> create_directory(const std::string& path, Owner owner) override {
@@ -145,11 +114,7 @@ class MachineFiles final : public FileSystem {
 
   Result<void> rename(const std::string& from, const std::string& to) override {
     const auto held = held_directories();
-    const FilePlace source = held->find(from);
-    const FilePlace target = held->find(to);
-    RETURN_IF_ERROR(checked_call(
-        ::renameat(source.directory, source.name.c_str(), target.directory, target.name.c_str()), to));
-    return sync_place(target.parent());
+    return rename_durably(held->find(from), held->find(to));
   }
 
   Result<void> remove(const std::string& path) override {
@@ -157,14 +122,14 @@ class MachineFiles final : public FileSystem {
     const FilePlace place = held->find(path);
     if (struct stat found{}; ::fstatat(place.directory, place.name.c_str(), &found, 0) != 0) return {};
     RETURN_IF_ERROR(checked_call(::unlinkat(place.directory, place.name.c_str(), 0), path));
-    return sync_place(place.parent());
+    return sync_path(place.parent());
   }
 
   Result<void> remove_all(const std::string& path) override {
     if (!exists(path) && link_target(path).empty()) return {};
     std::error_code error;
     std::filesystem::remove_all(path, error);
-    return error ? fail(system_error(path, error.value())) : sync_place(FilePlace(path).parent());
+    return error ? fail(system_error(path, error.value())) : sync_parent(path);
   }
 
   Result<void> sync(const std::string& directory) override { return sync_path(directory); }
@@ -174,15 +139,15 @@ class MachineFiles final : public FileSystem {
   /// Copies by hand, because std::filesystem::copy_file() fails where modes cannot be changed.
   Result<void> link_or_copy(const std::string& from, const std::string& to) override {
     if (::link(from.c_str(), to.c_str()) == 0) return {};
-    return with_file(::open(from.c_str(), O_RDONLY | O_CLOEXEC), from, [&](int source) {
-      return create_filled(FilePlace(to), [&](const auto& append) -> Result<void> {
-        constexpr std::size_t kCopiedBytes = 1U << 20U;
-        for (std::uint64_t offset = 0;; offset += kCopiedBytes) {
-          ASSIGN_OR_RETURN(const std::string bytes, read_at(source, offset, kCopiedBytes, from));
-          RETURN_IF_ERROR(append(bytes));
-          if (bytes.size() < kCopiedBytes) return {};
-        }
-      });
+    const Descriptor source(::open(from.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!source) return fail(system_error(from, errno));
+    return create_synced(FilePlace(to), Owner::kOfDirectory, [&](int copy) -> Result<void> {
+      constexpr std::size_t kCopiedBytes = 1U << 20U;
+      for (std::uint64_t offset = 0;; offset += kCopiedBytes) {
+        ASSIGN_OR_RETURN(const std::string bytes, read_at(*source, offset, kCopiedBytes, from));
+        if (!write_all(copy, bytes)) return fail(system_error(to, errno));
+        if (bytes.size() < kCopiedBytes) return {};
+      }
     });
   }
 
@@ -191,25 +156,24 @@ class MachineFiles final : public FileSystem {
   }
 
   Result<void> create_socket(const std::string& path) override {
-    return checked_call(::mknod(path.c_str(), S_IFSOCK | kPrivateFile, 0), path);
+    return checked_call(::mknod(path.c_str(), S_IFSOCK | S_IRUSR | S_IWUSR, 0), path);
   }
 
  private:
   Result<std::string> read_whole(const std::string& path) const override {
-    return with_file(::open(path.c_str(), O_RDONLY | O_CLOEXEC), path, [&](int fd) -> Result<std::string> {
-      struct stat found{};
-      RETURN_IF_ERROR(checked_call(::fstat(fd, &found), path));
-      // With one more byte, the read reaches the end of the file, even of one that claims to be empty.
-      std::string text(static_cast<std::size_t>(found.st_size) + 1, '\0');
-      for (std::size_t done = 0; done < text.size();) {
-        const ssize_t count = ::read(fd, text.data() + done, text.size() - done);
-        if (count < 0 && errno == EIO) return fail(ErrorCode::kCorruption, path, describe_errno(EIO));
-        if (count < 0 && errno != EINTR) return fail(system_error(path, errno));
-        if (count == 0) text.resize(done);
-        if (count > 0) done += static_cast<std::size_t>(count);
-      }
-      return text;
-    });
+    const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    struct stat found{};
+    if (!file || ::fstat(*file, &found) != 0) return fail(system_error(path, errno));
+    // With one more byte, the read reaches the end of the file, even of one that claims to be empty.
+    std::string text(static_cast<std::size_t>(found.st_size) + 1, '\0');
+    for (std::size_t done = 0; done < text.size();) {
+      const ssize_t count = ::read(*file, text.data() + done, text.size() - done);
+      if (count < 0 && errno == EIO) return fail(ErrorCode::kCorruption, path, describe_errno(EIO));
+      if (count < 0 && errno != EINTR) return fail(system_error(path, errno));
+      if (count == 0) text.resize(done);
+      if (count > 0) done += static_cast<std::size_t>(count);
+    }
+    return text;
   }
 
   std::shared_ptr<HeldDirectories> held_directories() {

@@ -9,6 +9,8 @@
 #include <string>
 #include <thread>
 
+#include "libraft/base/descriptor.h"
+
 namespace raft {
 namespace {
 
@@ -70,17 +72,17 @@ const DirectReads::Window* DirectReads::window_with(const File& file, std::uint6
 bool DirectReads::fill(Window& window, int descriptor) {
   window.size = 0;
   const std::string path = "/proc/self/fd/" + std::to_string(descriptor);
-  const int direct = ::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC);
-  if (direct < 0) {
+  Descriptor direct(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC));
+  if (!direct) {
     if (errno != EMFILE && errno != ENFILE) has_fallen_back_ = true;  // a lack of descriptors passes
     return false;
   }
   const auto began = std::chrono::steady_clock::now();
   const ssize_t got =
-      ::pread(direct, window.bytes.data(), window.bytes.size(), static_cast<off_t>(window.begin));
+      ::pread(*direct, window.bytes.data(), window.bytes.size(), static_cast<off_t>(window.begin));
   window.is_unreadable = got < 0 && errno == EIO;
   if (got < 0 && errno == EINVAL) has_fallen_back_ = true;
-  ::close(direct);
+  direct.reset();  // before the pause
   owed_pause_ += kPausePerRead * (std::chrono::steady_clock::now() - began);
   if (owed_pause_ >= kDirectPauseMin) {
     std::this_thread::sleep_for(std::min<std::chrono::nanoseconds>(owed_pause_, kDirectPauseMax));

@@ -64,29 +64,26 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
   Status RemoveFile(const std::string& path) override {
     const FilePlace place = place_of(path);
-    const int held = GradualRelease::hold(place);
+    Descriptor held = GradualRelease::hold(place);
     Status status =
         ::unlinkat(place.directory, place.name.c_str(), 0) == 0 ? Status::OK() : errno_status(path, errno);
     if (status.ok() && !is_listed_elsewhere(path)) status = sync_parent_directory(place);
-    gradual_release_.release(held);
+    gradual_release_.release(std::move(held));
     return status;
   }
   Status DeleteFile(const std::string& path) override { return RemoveFile(path); }
   Status RenameFile(const std::string& from, const std::string& to) override {
     const FilePlace source = place_of(from);
     const FilePlace place = place_of(to);
-    const int replaced = GradualRelease::hold(place);
+    Descriptor replaced = GradualRelease::hold(place);
     Status status;
     if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0) {
       status = errno_status(from, errno);
     } else if (!is_cache(from)) {
       status = sync_parent_directory(place);
     }
-    if (status.ok()) {
-      gradual_release_.release(replaced);
-    } else if (replaced >= 0) {
-      ::close(replaced);  // a power cut may bring it back, so it must stay whole
-    }
+    // After a failure, a power cut may bring the replaced file back, so it must stay whole.
+    if (status.ok()) gradual_release_.release(std::move(replaced));
     return status;
   }
   Status CreateDir(const std::string& path) override {

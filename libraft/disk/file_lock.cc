@@ -2,13 +2,13 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <mutex>
 #include <set>
 #include <utility>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/disk/files.h"
 
 namespace raft {
@@ -31,10 +31,10 @@ LockedFiles& locked_files() {
 
 class HeldLock final : public leveldb::FileLock {
  public:
-  HeldLock(int fd, FileId id) : fd_(fd), id_(std::move(id)) {}
+  HeldLock(Descriptor file, FileId id) : file_(std::move(file)), id_(std::move(id)) {}
   ~HeldLock() override {
     const std::lock_guard guard(locked_files().mutex);
-    ::close(fd_);
+    file_.reset();  // before another thread can open the file
     locked_files().ids.erase(id_);
   }
   HeldLock(const HeldLock&) = delete;
@@ -43,7 +43,7 @@ class HeldLock final : public leveldb::FileLock {
   HeldLock& operator=(HeldLock&&) = delete;
 
  private:
-  const int fd_;
+  Descriptor file_;
   const FileId id_;
 };
 
@@ -59,16 +59,13 @@ leveldb::Status lock_file(const FilePlace& place, std::unique_ptr<leveldb::FileL
   if (::fstatat(place.directory, place.name.c_str(), &found, 0) == 0 &&
       ids.contains({found.st_dev, found.st_ino}))
     return in_use("process, or by this one");
-  const int fd = open_or_create(place, O_RDWR, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
-  if (fd < 0) return errno_status(place.path, errno);
+  Descriptor file(open_or_create(place, O_RDWR, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH));
+  if (!file) return errno_status(place.path, errno);
   struct flock whole{};
   whole.l_type = F_WRLCK;
-  if (::fstat(fd, &found) != 0 || ::fcntl(fd, F_SETLK, &whole) != 0) {
-    const int error = errno;
-    ::close(fd);
-    return error == EAGAIN || error == EACCES ? in_use("process") : errno_status(place.path, error);
-  }
-  lock = std::make_unique<HeldLock>(fd, *ids.emplace(found.st_dev, found.st_ino).first);
+  if (::fstat(*file, &found) != 0 || ::fcntl(*file, F_SETLK, &whole) != 0)
+    return errno == EAGAIN || errno == EACCES ? in_use("process") : errno_status(place.path, errno);
+  lock = std::make_unique<HeldLock>(std::move(file), *ids.emplace(found.st_dev, found.st_ino).first);
   return leveldb::Status::OK();
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/system_error.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/direct_reads.h"
@@ -41,11 +42,11 @@ constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
 /// is too little for write_zeros(), which would fill the hole.
 constexpr std::uint64_t kSegmentGrowthBytesMin = 64U << 10U;
 
-Status open_descriptor(const FilePlace& place, int flags, int& fd) {
+Status open_descriptor(const FilePlace& place, int flags, Descriptor& fd) {
   return DescriptorWait::repeat(place.wait, [&] {
-    fd = (flags & O_CREAT) != 0 ? open_or_create(place, flags, 0600)
-                                : ::openat(place.directory, place.name.c_str(), flags | O_CLOEXEC);
-    return fd < 0 ? errno_status(place.path, errno) : Status::OK();
+    fd.reset((flags & O_CREAT) != 0 ? open_or_create(place, flags, 0600)
+                                    : ::openat(place.directory, place.name.c_str(), flags | O_CLOEXEC));
+    return fd ? Status::OK() : errno_status(place.path, errno);
   });
 }
 
@@ -53,18 +54,15 @@ Status open_descriptor(const FilePlace& place, int flags, int& fd) {
 /// may be called after one has failed; FailStopEnv ensures that.
 class PosixWritableFile final : public leveldb::WritableFile {
  public:
-  PosixWritableFile(FilePlace place, int fd, const DiskOptions& options)
-      : place_(std::move(place)), fd_(fd), options_(options) {
+  PosixWritableFile(FilePlace place, Descriptor fd, const DiskOptions& options)
+      : place_(std::move(place)), fd_(std::move(fd)), options_(options) {
     buffer_.reserve(kBufferBytes);
     if (is_cached_)
       preallocate(1);  // so that an idle member can apply entries when others have filled the disk
     // If the file system refuses this, the segment notices it, and does not rely on the zeros.
     keeps_end_zeros_ = is_segment_ && options_.log_preallocation_bytes > 0 && grow_to(kEndZerosBytes).ok();
   }
-  ~PosixWritableFile() override {
-    if (fd_ >= 0) ::close(fd_);
-    *options_.open_log_bytes -= allocated_;
-  }
+  ~PosixWritableFile() override { *options_.open_log_bytes -= allocated_; }
 
   Status Append(const Slice& data) override {
     const auto last_byte = data.size() == kLogHeaderBytes ? data[kLogHeaderBytes - 1] : '\0';
@@ -98,7 +96,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     synced_ = writeback_from_ = written_;
     status = sync_data();
     // The next part then reuses these pages, instead of taking as much memory again as the state has.
-    if (is_node_state_) (void)::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED);
+    if (is_node_state_) (void)::posix_fadvise(*fd_, 0, 0, POSIX_FADV_DONTNEED);
     return status;
   }
 
@@ -108,9 +106,9 @@ class PosixWritableFile final : public leveldb::WritableFile {
     // a log.
     const std::uint64_t kept = written_ + (keeps_end_zeros_ ? kEndZerosBytes : 0);
     if (status.ok() && is_log_ && allocated_ > kept) {
-      if (::ftruncate(fd_, static_cast<off_t>(kept)) != 0) status = errno_status(path_, errno);
+      if (::ftruncate(*fd_, static_cast<off_t>(kept)) != 0) status = errno_status(path_, errno);
     }
-    if (::close(std::exchange(fd_, -1)) != 0 && status.ok()) status = errno_status(path_, errno);
+    if (!fd_.close() && status.ok()) status = errno_status(path_, errno);
     *options_.open_log_bytes -= std::exchange(allocated_, 0);
     return status;
   }
@@ -120,7 +118,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   Status sync_data() {
     std::optional<GradualRelease::LogSync> running;
     if (is_segment_) running.emplace();
-    if (::fdatasync(fd_) != 0) return errno_status(path_, errno);
+    if (::fdatasync(*fd_) != 0) return errno_status(path_, errno);
     durable_size_ = allocated_;
     return Status::OK();
   }
@@ -144,7 +142,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
 
   Status write_at(std::uint64_t offset, Slice data) {
     while (!data.empty()) {
-      const ssize_t done = ::pwrite(fd_, data.data(), data.size(), static_cast<off_t>(offset));
+      const ssize_t done = ::pwrite(*fd_, data.data(), data.size(), static_cast<off_t>(offset));
       if (done < 0 && errno != EINTR) return errno_status(path_, errno);
       if (done < 0) continue;
       offset += static_cast<std::uint64_t>(done);
@@ -176,12 +174,12 @@ class PosixWritableFile final : public leveldb::WritableFile {
     const auto from = static_cast<off_t>(writeback_from_);
     // The kernel reports an error of the disk only once for each open file. So if this call reports one,
     // Sync() would succeed although data is lost. A sandbox may forbid the call, which does no harm.
-    if (is_table_ && from > 0 && ::sync_file_range(fd_, 0, from, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
+    if (is_table_ && from > 0 && ::sync_file_range(*fd_, 0, from, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
         errno != ENOSYS && errno != EPERM) {
       return errno_status(path_, errno);
     }
     // Does not wait, so Sync() reports the errors.
-    (void)::sync_file_range(fd_, from, static_cast<off_t>(written_) - from, SYNC_FILE_RANGE_WRITE);
+    (void)::sync_file_range(*fd_, from, static_cast<off_t>(written_) - from, SYNC_FILE_RANGE_WRITE);
     writeback_from_ = written_;
     return Status::OK();
   }
@@ -201,18 +199,19 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   Status grow_to(std::uint64_t size) {
-    if (::ftruncate(fd_, static_cast<off_t>(size)) != 0) return errno_status(path_, errno);
+    if (::ftruncate(*fd_, static_cast<off_t>(size)) != 0) return errno_status(path_, errno);
     note_allocated(size);
     return Status::OK();
   }
 
   /// May fail: whether the data fits is decided by writing it.
   void preallocate(std::uint64_t needed) {
-    std::uint64_t target = needed + std::min<std::uint64_t>(options_.log_preallocation_bytes, slack_for(fd_));
-    if (::fallocate(fd_, 0, static_cast<off_t>(written_), static_cast<off_t>(target - written_)) != 0 &&
+    std::uint64_t target =
+        needed + std::min<std::uint64_t>(options_.log_preallocation_bytes, slack_for(*fd_));
+    if (::fallocate(*fd_, 0, static_cast<off_t>(written_), static_cast<off_t>(target - written_)) != 0 &&
         errno != EOPNOTSUPP) {
       // The call may have taken all space that was left.
-      static_cast<void>(!::ftruncate(fd_, static_cast<off_t>(allocated_)));
+      static_cast<void>(!::ftruncate(*fd_, static_cast<off_t>(allocated_)));
       target = needed;
     }
     note_allocated(target);
@@ -233,7 +232,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   const bool is_index_ = path_.ends_with(kNewIndexName);
   const bool is_cached_ = is_cached_log(path_);
   const bool names_logs_ = names_cached_logs(path_);  // its records stay in the buffer until Sync()
-  int fd_;
+  Descriptor fd_;
   const DiskOptions options_;
   std::string buffer_;
   std::uint64_t written_ = 0;         // size of the written part
@@ -260,8 +259,7 @@ thread_local bool reads_ahead = false;
 
 class PosixRandomFile final : public leveldb::RandomAccessFile {
  public:
-  PosixRandomFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
-  ~PosixRandomFile() override { ::close(fd_); }
+  PosixRandomFile(std::string path, Descriptor fd) : path_(std::move(path)), fd_(std::move(fd)) {}
 
   Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
     if (const auto direct = DirectReads::read(direct_, offset, {scratch, n})) {
@@ -272,15 +270,15 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
     std::size_t done = 0;
     if (ReadAhead::is_active()) {
       const iovec into{.iov_base = scratch, .iov_len = n};
-      const ssize_t got = ::preadv2(fd_, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+      const ssize_t got = ::preadv2(*fd_, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
       done = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
       if (done < n && (got >= 0 || errno == EAGAIN)) {
-        (void)::posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(n), POSIX_FADV_WILLNEED);
+        (void)::posix_fadvise(*fd_, static_cast<off_t>(offset), static_cast<off_t>(n), POSIX_FADV_WILLNEED);
         return Status::NotFound(path_, "not in the page cache yet");
       }
     }
     while (done < n) {
-      const ssize_t got = ::pread(fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
+      const ssize_t got = ::pread(*fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
       if (got == 0) break;
       if (got < 0 && errno == EINTR) continue;
       if (got < 0) return read_error(path_, errno);
@@ -292,13 +290,13 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
 
  private:
   const std::string path_;
-  const int fd_;
-  const DirectReads::File direct_{.descriptor = fd_};
+  const Descriptor fd_;
+  const DirectReads::File direct_{.descriptor = *fd_};
 };
 
 class PosixSequentialFile final : public leveldb::SequentialFile {
  public:
-  PosixSequentialFile(std::string path, int fd) : file_(std::move(path), fd) {}
+  PosixSequentialFile(std::string path, Descriptor fd) : file_(std::move(path), std::move(fd)) {}
 
   Status Read(std::size_t n, Slice* result, char* scratch) override {
     Status status = file_.Read(offset_, n, result, scratch);
@@ -342,58 +340,56 @@ int open_or_create(const FilePlace& place, int flags, mode_t mode) {
 
 Status sync_parent_directory(const FilePlace& place) {
   const FilePlace directory = place.parent();
-  int fd = -1;
+  Descriptor fd;
   if (Status status = open_descriptor(directory, O_RDONLY | O_DIRECTORY, fd); !status.ok()) return status;
-  const int error = ::fsync(fd) != 0 ? errno : 0;
-  ::close(fd);
-  return error == 0 ? Status::OK() : errno_status(directory.path, error);
+  return ::fsync(*fd) == 0 ? Status::OK() : errno_status(directory.path, errno);
 }
 
 Status read_names(const FilePlace& directory, std::vector<std::string>& names) {
   names.clear();
-  int fd = -1;
+  Descriptor fd;
   if (Status status = open_descriptor(directory, O_RDONLY | O_DIRECTORY, fd); !status.ok()) return status;
-  DIR* const entries = ::fdopendir(fd);
-  while (entries != nullptr) {
+  DIR* const entries = ::fdopendir(*fd);
+  if (entries == nullptr) return errno_status(directory.path, errno);
+  fd.release();  // closedir() closes it
+  for (;;) {
     errno = 0;
     const dirent* const entry = ::readdir(entries);
     if (entry == nullptr) break;
     names.emplace_back(entry->d_name);
   }
   const int error = errno;
-  entries != nullptr ? ::closedir(entries) : ::close(fd);
+  ::closedir(entries);
   return error == 0 ? Status::OK() : errno_status(directory.path, error);
 }
 
 std::optional<std::uint64_t> first_hole(const FilePlace& place) {
-  const int fd = ::openat(place.directory, place.name.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return std::nullopt;
-  const off_t hole = ::lseek(fd, 0, SEEK_HOLE);
-  ::close(fd);
+  const Descriptor fd(::openat(place.directory, place.name.c_str(), O_RDONLY | O_CLOEXEC));
+  const off_t hole = fd ? ::lseek(*fd, 0, SEEK_HOLE) : -1;
   return hole < 0 ? std::nullopt : std::optional<std::uint64_t>(hole);
 }
 
 Status open_writable(const FilePlace& place, const DiskOptions& options, leveldb::WritableFile** file) {
   *file = nullptr;
-  int fd = -1;
+  Descriptor fd;
   if (Status status = open_descriptor(place, O_RDWR | O_CREAT | O_TRUNC, fd); !status.ok()) return status;
-  auto opened = std::make_unique<PosixWritableFile>(place, fd, options);
+  auto opened = std::make_unique<PosixWritableFile>(place, std::move(fd), options);
   Status status = is_cache(place.path) ? Status::OK() : sync_parent_directory(place);
   if (status.ok()) *file = opened.release();
   return status;
 }
 
 Status open_random(const FilePlace& place, leveldb::RandomAccessFile** file) {
-  int fd = -1;
+  Descriptor fd;
   Status status = open_descriptor(place, O_RDONLY, fd);
-  *file = status.ok() ? std::make_unique<PosixRandomFile>(place.path, fd).release() : nullptr;
+  *file = status.ok() ? std::make_unique<PosixRandomFile>(place.path, std::move(fd)).release() : nullptr;
   return status;
 }
 
 Status open_sequential(const FilePlace& place, leveldb::SequentialFile** file) {
-  int fd = -1;
+  Descriptor fd;
   Status status = open_descriptor(place, O_RDONLY, fd);
-  *file = status.ok() ? std::make_unique<PosixSequentialFile>(place.path, fd).release() : nullptr;
+  *file = status.ok() ? std::make_unique<PosixSequentialFile>(place.path, std::move(fd)).release() : nullptr;
   return status;
 }
 

@@ -48,15 +48,15 @@ bool is_unused(int file) {
 
 /// A removed file that waits for its release, or is being released. Closing it releases the rest.
 struct TakenFile {
-  explicit TakenFile(int held) : file(held) { ++files_taken; }
+  explicit TakenFile(Descriptor held) : file(std::move(held)) { ++files_taken; }
   TakenFile(const TakenFile&) = delete;
   TakenFile& operator=(const TakenFile&) = delete;
   ~TakenFile() {
-    ::close(file);
+    file.reset();
     ++files_released;
   }
 
-  const int file;
+  Descriptor file;
 };
 
 void shorten(int file, const std::stop_token& stop) {
@@ -70,24 +70,19 @@ void shorten(int file, const std::stop_token& stop) {
 
 }  // namespace
 
-int GradualRelease::hold(const FilePlace& place) {
-  const int file = ::openat(place.directory, place.name.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-  if (file >= 0 && size_of(file) <= kStepBytes) {
-    ::close(file);
-    return -1;
-  }
+Descriptor GradualRelease::hold(const FilePlace& place) {
+  Descriptor file(::openat(place.directory, place.name.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
+  if (file && size_of(*file) <= kStepBytes) file.reset();
   return file;
 }
 
-void GradualRelease::release(int held) {
-  if (held < 0) return;
-  if (files_taken >= files_released + kFilesMax || std::cmp_greater(size_of(held), slack_for(held)) ||
-      !is_unused(held) || !worker_.start()) {
-    ::close(held);
+void GradualRelease::release(Descriptor held) {
+  if (!held || files_taken >= files_released + kFilesMax ||
+      std::cmp_greater(size_of(*held), slack_for(*held)) || !is_unused(*held) || !worker_.start())
     return;
-  }
-  worker_.add(
-      {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
+  worker_.add({[taken = std::make_shared<TakenFile>(std::move(held))](const auto& stop) {
+    shorten(*taken->file, stop);
+  }});
 }
 
 GradualRelease::LogSync::LogSync() {

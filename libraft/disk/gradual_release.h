@@ -1,6 +1,7 @@
 // Releases the disk space of removed files in small steps.
 #pragma once
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/worker.h"
 #include "libraft/disk/held_directories.h"
 
@@ -12,11 +13,11 @@ namespace raft {
 /// when they have closed it. The destructor releases what remains at once. Thread-safe.
 class GradualRelease {
  public:
-  /// Opens a file that is about to be removed, which keeps its space until release(). Returns -1 if this is
+  /// Opens a file that is about to be removed, which keeps its space until release(). Returns none if this is
   /// not possible or not worth while; the space is then released at once.
-  static int hold(const FilePlace& place);
-  /// The file was removed, or has to remain. Does not wait. `held` may be -1.
-  void release(int held);
+  static Descriptor hold(const FilePlace& place);
+  /// The file was removed, or has to remain. Does not wait. `held` may be empty.
+  void release(Descriptor held);
 
   /// Exists while a Raft log of this process is synced. Without such syncs, no request can be waiting, so the
   /// steps follow each other without a pause.

@@ -1,27 +1,27 @@
 #include "libraft/net/alarm.h"
 
 #include <sys/timerfd.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/system/system_error.hpp>
 #include <cerrno>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/system_error.h"
 
 namespace raft {
 
 Result<std::unique_ptr<Alarm>> Alarm::open(boost::asio::io_context& io) {
   auto alarm = std::make_unique<Alarm>(io);
-  alarm->descriptor_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-  if (alarm->descriptor_ < 0) return fail(socket_error("event loop", {errno, std::generic_category()}));
+  Descriptor timer(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC));
+  if (!timer) return fail(socket_error("event loop", {errno, std::generic_category()}));
   try {
-    alarm->timer_.assign(alarm->descriptor_);
+    alarm->timer_.assign(*timer);
   } catch (const boost::system::system_error& error) {
-    ::close(alarm->descriptor_);
     return fail(socket_error("event loop", error.code()));
   }
+  alarm->descriptor_ = timer.release();
   alarm->await_expiry();
   return alarm;
 }

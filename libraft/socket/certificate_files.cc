@@ -16,6 +16,7 @@
 #include <fstream>
 #include <new>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/system_error.h"
 #include "libraft/socket/pem_text.h"
 
@@ -34,18 +35,17 @@ using ReadPem = Item* (*)(BIO*, Item**, pem_password_cb*, void*);
 constexpr std::size_t kCertificateFileBytesMax = 256U << 20U;
 
 Result<std::string> read_whole(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  int failure = fd < 0 ? errno : 0;
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  int failure = file ? 0 : errno;
   std::string text;
   std::array<char, 16384> buffer{};
   while (failure == 0) {
-    const ssize_t count = ::read(fd, buffer.data(), buffer.size());
+    const ssize_t count = ::read(*file, buffer.data(), buffer.size());
     if (count == 0) break;
     if (count < 0 && errno != EINTR) failure = errno;
     if (count > 0) text.append(buffer.data(), static_cast<std::size_t>(count));
     if (text.size() > kCertificateFileBytesMax) failure = EFBIG;
   }
-  if (fd >= 0) ::close(fd);
   if (failure == 0) return text;
   if (failure == EISDIR)
     return fail(ErrorCode::kInvalidArgument, path, "is a directory, but must be a file in PEM format");

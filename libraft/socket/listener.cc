@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/source_address.h"
 #include "libraft/base/system_error.h"
 
@@ -85,12 +86,14 @@ std::string name_of_remote(StreamSocket& socket) {
 void renumber(StreamSocket& socket) {
   error_code error;
   const auto protocol = socket.local_endpoint(error).protocol();
-  const int lowest = error ? -1 : ::fcntl(socket.native_handle(), F_DUPFD_CLOEXEC, 0);
-  if (lowest < 0) return;
+  Descriptor lowest(error ? -1 : ::fcntl(socket.native_handle(), F_DUPFD_CLOEXEC, 0));
+  if (!lowest) return;
   StreamSocket renumbered(socket.get_executor());
-  if (lowest < socket.native_handle()) renumbered.assign(protocol, lowest, error);
-  if (!renumbered.is_open()) return static_cast<void>(::close(lowest));
-  ::close(socket.release(error));  // unlike close(), this ends Asio's interest in a duplicated descriptor
+  if (*lowest < socket.native_handle()) renumbered.assign(protocol, *lowest, error);
+  if (!renumbered.is_open()) return;
+  lowest.release();
+  // Unlike closing the socket, releasing it ends Asio's interest in a duplicated descriptor.
+  const Descriptor old(socket.release(error));
   socket = std::move(renumbered);
 }
 

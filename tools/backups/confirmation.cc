@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "libkv/directory/data_directory.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/common/cli/outcome.h"
 
@@ -21,9 +22,9 @@ constexpr std::chrono::milliseconds kAskAgainInterval{500};
 
 Outcome<void> ask_for_confirmation(const std::string& data_dir) {
   const std::string path = kv::DataDirectory(data_dir).home() + kv::kConfirmRequestFile;
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd >= 0) ::close(fd);
-  if (fd >= 0 || errno == EEXIST) return {};
+  const raft::Descriptor file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (file || errno == EEXIST) return {};
   return refuse_errno(errno == EACCES || errno == EROFS ? kExitNoPermission : kExitIo, path);
 }
 

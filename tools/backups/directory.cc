@@ -16,6 +16,7 @@
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/table_row.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
@@ -219,13 +220,10 @@ std::optional<SnapshotKeys> look_up_in_directory(const std::string& directory, c
 }
 
 bool is_log_locked(const std::string& log) {
-  const int fd = ::open((log + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
+  const raft::Descriptor file(::open((log + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC));
   struct flock whole{};
   whole.l_type = F_WRLCK;
-  const bool is_held = ::fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
-  ::close(fd);
-  return is_held;
+  return file && ::fcntl(*file, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
 }
 
 kv::DataDirectory find_directory(const std::string& root, const std::string& log) {

@@ -44,18 +44,15 @@ bool is_unused_directory(const std::string& directory) {
 
 class FileInput final : public Input {
  public:
-  FileInput(int fd, std::string name) : Input(std::move(name)), fd_(fd) {
+  /// Without a `file`, it reads standard input.
+  explicit FileInput(std::string name, raft::Descriptor file = {})
+      : Input(std::move(name)), file_(std::move(file)) {
     struct stat found{};
     if (::fstat(fd_, &found) == 0 && S_ISREG(found.st_mode)) {
       is_file_ = true;
       total_ = static_cast<std::uint64_t>(found.st_size);
     }
   }
-  ~FileInput() override {
-    if (fd_ != STDIN_FILENO) ::close(fd_);
-  }
-  FileInput(const FileInput&) = delete;
-  FileInput& operator=(const FileInput&) = delete;
 
   Outcome<std::string> next() override {
     std::string bytes(kReadBytes, '\0');
@@ -83,7 +80,8 @@ class FileInput final : public Input {
   }
 
  private:
-  const int fd_;
+  const raft::Descriptor file_;
+  const int fd_ = file_ ? *file_ : STDIN_FILENO;
   std::uint64_t total_ = 0;
   bool is_file_ = false;
   bool started_ = false;
@@ -291,9 +289,9 @@ Outcome<void> check_binary_standard_input() {
                 "and run ssh, docker exec or kubectl exec without -t");
 }
 
-Outcome<int> open_for_reading(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd >= 0) return fd;
+Outcome<raft::Descriptor> open_for_reading(const std::string& path) {
+  raft::Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file) return file;
   return refuse_errno(errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo, path);
 }
 
@@ -310,7 +308,7 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
   TRY(check_takes_log(path, log));
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   if (path == "-") TRY(check_binary_standard_input());
-  if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, kStandardInputName);
+  if (path == "-") return std::make_unique<FileInput>(kStandardInputName);
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))
     return refuse(kExitNoInput,
@@ -331,8 +329,8 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
         kExitNoInput,
         path + ": contains no backup and no data of a member; check the path, and that its disk is mounted");
   }
-  TRY_ASSIGN(const int fd, open_for_reading(path));
-  return std::make_unique<FileInput>(fd, path);
+  TRY_ASSIGN(raft::Descriptor file, open_for_reading(path));
+  return std::make_unique<FileInput>(path, std::move(file));
 }
 
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed,

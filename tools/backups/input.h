@@ -13,6 +13,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/error.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
@@ -113,8 +114,8 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activit
 /// Fails with kExitData if standard input is a terminal that edits lines, and so would damage a snapshot.
 Outcome<void> check_binary_standard_input();
 
-/// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
-Outcome<int> open_for_reading(const std::string& path);
+/// Opens a file. Exit codes of failures: 66, 74 and 77.
+Outcome<raft::Descriptor> open_for_reading(const std::string& path);
 
 /// Fails if `log` is not empty, but cannot be read, or `path` is no data directory of kvd.
 Outcome<void> check_takes_log(const std::string& path, const std::string& log);

@@ -15,6 +15,7 @@
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"
 #include "libraft/base/checksum.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/place.h"
 #include "tools/common/output/text.h"
@@ -41,9 +42,8 @@ class SystemNotes final : public NoteFiles {
     return outcome_of(kv::write_note(path, numbers));
   }
   void touch(const std::string& path) override {
-    const int fd =
-        ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
-    if (fd >= 0) ::close(fd);
+    const raft::Descriptor created(
+        ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH));
   }
   void remove(const std::string& path) override { ::unlink(path.c_str()); }
   std::vector<std::string> names_in(const std::string& directory, std::string_view prefix) override {

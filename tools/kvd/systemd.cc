@@ -16,17 +16,13 @@ DatagramSender::DatagramSender(std::string address)
     : address_(std::move(address)),
       socket_(address_.empty() ? -1 : ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {}
 
-DatagramSender::~DatagramSender() {
-  if (socket_ >= 0) ::close(socket_);
-}
-
 bool DatagramSender::send(std::string_view message) const {
   sockaddr_un target{.sun_family = AF_UNIX};
-  if (socket_ < 0 || address_.size() >= sizeof target.sun_path) return false;
+  if (!socket_ || address_.size() >= sizeof target.sun_path) return false;
   address_.copy(target.sun_path, address_.size());
   if (address_.front() == '@') target.sun_path[0] = '\0';
   const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_.size());
-  return TEMP_FAILURE_RETRY(::sendto(socket_, message.data(), message.size(), MSG_NOSIGNAL,
+  return TEMP_FAILURE_RETRY(::sendto(*socket_, message.data(), message.size(), MSG_NOSIGNAL,
                                      reinterpret_cast<const sockaddr*>(&target), length)) >= 0;
 }
 

@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/descriptor.h"
+
 namespace tools::kvd {
 
 inline constexpr const char* kJournalSocket = "/run/systemd/journal/socket";
@@ -19,16 +21,13 @@ class DatagramSender {
  public:
   /// `address` is a path, or an abstract name that begins with '@'. If it is empty, nothing is sent.
   explicit DatagramSender(std::string address);
-  DatagramSender(const DatagramSender&) = delete;
-  DatagramSender& operator=(const DatagramSender&) = delete;
-  ~DatagramSender();
 
   /// Returns whether the message was sent.
   [[nodiscard]] bool send(std::string_view message) const;
 
  private:
   const std::string address_;
-  const int socket_;
+  const raft::Descriptor socket_;
 };
 
 /// Encodes a journal entry. Each field is NAME=VALUE, and the value may contain any bytes.

@@ -143,8 +143,7 @@ class SalvageOutput {
 };
 
 Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::ostream& report) {
-  TRY_ASSIGN(const int fd, open_for_reading(path));  // only for its exit codes
-  ::close(fd);
+  TRY(open_for_reading(path));  // only for its exit codes
   const auto env = raft::make_posix_env({});
   TRY_ASSIGN(const auto file, raft::open_for_reading(*env, path));
   raft::BadSectors bad_sectors;

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <bit>
 #include <cerrno>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/system_error.h"
 
@@ -23,21 +23,19 @@ using raft::ErrorCode;
 /// process.
 class File final : public RandomAccessBytes {
  public:
-  File(int fd, std::uint64_t size, std::string path) : fd_(fd), size_(size), path_(std::move(path)) {}
-  ~File() override { ::close(fd_); }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
+  File(raft::Descriptor fd, std::uint64_t size, std::string path)
+      : fd_(std::move(fd)), size_(size), path_(std::move(path)) {}
 
   [[nodiscard]] std::uint64_t size() const override { return size_; }
   [[nodiscard]] raft::Result<std::string> read(std::uint64_t offset, std::size_t count) const override {
-    ASSIGN_OR_RETURN(std::string bytes, raft::read_at(fd_, offset, count, path_));
+    ASSIGN_OR_RETURN(std::string bytes, raft::read_at(*fd_, offset, count, path_));
     if (bytes.size() < count) return raft::fail(ErrorCode::kIo, path_, "was truncated while it was read");
     return bytes;
   }
   [[nodiscard]] const std::string& name() const override { return path_; }
 
  private:
-  const int fd_;
+  const raft::Descriptor fd_;
   const std::uint64_t size_;
   const std::string path_;
 };
@@ -142,21 +140,20 @@ class PageCheck {
 }  // namespace
 
 raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& path, Access access) {
-  const int fd =
-      ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // does not wait for a pipe's writer
-  if (fd < 0) {
+  // O_NONBLOCK, so that it does not wait for the writer of a pipe.
+  raft::Descriptor fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!fd) {
     return raft::fail(errno == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo, path, std::strerror(errno),
                       raft::cause_of(errno));
   }
   struct stat found{};
-  const bool is_file = ::fstat(fd, &found) == 0 && S_ISREG(found.st_mode);
-  auto file = std::make_unique<File>(fd, static_cast<std::uint64_t>(found.st_size), path);
+  const bool is_file = ::fstat(*fd, &found) == 0 && S_ISREG(found.st_mode);
   // A process that has a database open for writing holds a lock on it.
-  if (is_file && access == Access::kLocked && ::flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  if (is_file && access == Access::kLocked && ::flock(*fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return raft::fail(ErrorCode::kUnavailable, path, "is in use by another process");
   }
   if (!is_file) return raft::fail(ErrorCode::kInvalidArgument, path, "is not a regular file");
-  return std::unique_ptr<RandomAccessBytes>(std::move(file));
+  return std::make_unique<File>(std::move(fd), static_cast<std::uint64_t>(found.st_size), path);
 }
 
 bool has_meta_page(const RandomAccessBytes& file) {

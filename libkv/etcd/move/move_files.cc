@@ -14,6 +14,7 @@
 #include "libkv/etcd/format.h"
 #include "libkv/etcd/move/move.h"
 #include "libkv/machine/states/complete_state.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/system_error.h"
@@ -38,9 +39,9 @@ constexpr std::uint64_t kStartBytes = 32U << 20U;
 
 /// `how` is an operation of flock().
 raft::Result<std::shared_ptr<void>> lock_order(const DataDirectory& directory, int how) {
-  const int fd = ::open(directory.move_file().c_str(), O_RDWR | O_CLOEXEC);
-  std::shared_ptr<void> lock(nullptr, [fd](void*) { ::close(fd); });
-  if (fd < 0 || ::flock(fd, how) == 0 || errno != EWOULDBLOCK) return lock;
+  raft::Descriptor lock(::open(directory.move_file().c_str(), O_RDWR | O_CLOEXEC));
+  if (!lock || ::flock(*lock, how) == 0 || errno != EWOULDBLOCK)
+    return std::make_shared<raft::Descriptor>(std::move(lock));
   return raft::fail(raft::ErrorCode::kUnavailable, directory.root(),
                     "is in use by a running kvd; stop it first");
 }
@@ -143,12 +144,12 @@ std::string MoveFiles::record() const {
 }
 
 raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
-  const int fd = ::open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0)
+  raft::Descriptor lock(::open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!lock)
     return raft::fail(errno == ENOENT ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, root,
                       std::strerror(errno), raft::cause_of(errno));
-  ::flock(fd, LOCK_EX);  // some network file systems cannot lock directories
-  return std::shared_ptr<void>(nullptr, [fd](void*) { ::close(fd); });
+  ::flock(*lock, LOCK_EX);  // some network file systems cannot lock directories
+  return std::make_shared<raft::Descriptor>(std::move(lock));
 }
 
 raft::Result<void> remove_converted(const MoveFiles& files) {

@@ -289,12 +289,12 @@ TEST(GradualRelease, ShortensARemovedFileUnlessSomebodyReadsIt) {
   const int reader = ::open(read.c_str(), O_RDONLY | O_CLOEXEC);
   int observer = -1;
   for (const std::string& path : {read, unused}) {
-    const int held = GradualRelease::hold(FilePlace(path));
-    ASSERT_GE(held, 0);
+    Descriptor held = GradualRelease::hold(FilePlace(path));
+    ASSERT_GE(*held, 0);
     // A duplicate does not count as another user of the file.
-    if (path == unused) observer = ::dup(held);
+    if (path == unused) observer = ::dup(*held);
     std::filesystem::remove(path);
-    release.release(held);
+    release.release(std::move(held));
   }
   const auto limit = std::chrono::steady_clock::now() + testing::kWaitLimit;
   while (size_of(observer) == kBytes && std::chrono::steady_clock::now() < limit) std::this_thread::yield();

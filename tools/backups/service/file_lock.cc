@@ -8,6 +8,8 @@
 #include <chrono>
 #include <thread>
 
+#include "libraft/base/descriptor.h"
+
 namespace tools {
 namespace {
 
@@ -35,11 +37,8 @@ void FileLock::release() {
 }
 
 bool FileLock::is_held(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool held = ::flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  ::close(fd);
-  return held;
+  const raft::Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  return file && ::flock(*file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
 }  // namespace tools

@@ -11,6 +11,7 @@
 #include <map>
 #include <set>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/file_text.h"
 #include "libraft/base/text.h"
@@ -58,10 +59,9 @@ constexpr std::string_view kAboutOwnSettings =
 
 /// Creates a file that only its owner can read. Never replaces one.
 Outcome<void> create_file(const fs::path& path, std::string_view text) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return refuse_errno(kExitCantCreate, path);
-  const bool is_written = raft::write_all(fd, text);
-  return ::close(fd) == 0 && is_written ? Outcome<void>() : refuse_errno(kExitIo, path);
+  raft::Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return refuse_errno(kExitCantCreate, path);
+  return raft::write_all(*file, text) && file.close() ? Outcome<void>() : refuse_errno(kExitIo, path);
 }
 
 Outcome<std::string> read_text_file(const fs::path& path) {

@@ -7,8 +7,8 @@
 #include <map>
 #include <vector>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
-#include "tools/common/files/descriptor.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/files/layout.h"
 
@@ -82,7 +82,7 @@ struct FileListing {
 };
 
 Outcome<std::string> read_source_file(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const raft::Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   struct stat status{};
   if (!file || ::fstat(*file, &status) != 0) return refuse_errno(kExitNoInput, printable(path));
   const auto size = static_cast<std::size_t>(status.st_size);

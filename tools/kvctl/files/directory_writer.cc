@@ -170,7 +170,7 @@ Outcome<void> DirectoryWriter::close_entries() {
     if (syncs) ::sync_file_range(*entry.file, 0, 0, SYNC_FILE_RANGE_WRITE);
   }
   for (OpenEntry& entry : open_) {
-    if ((syncs && ::fsync(*entry.file) != 0) || !entry.file.reset()) return failed(entry.name);
+    if ((syncs && ::fsync(*entry.file) != 0) || !entry.file.close()) return failed(entry.name);
   }
   open_.clear();
   return {};

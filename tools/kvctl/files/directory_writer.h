@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/descriptor.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/files/descriptor.h"
 
 namespace tools::kvctl {
 
@@ -39,7 +39,7 @@ class DirectoryWriter {
  private:
   struct OpenEntry {
     std::string name;
-    Descriptor file;
+    raft::Descriptor file;
   };
 
   [[nodiscard]] Outcome<void> check_has_no_other_files() const;
@@ -56,9 +56,9 @@ class DirectoryWriter {
   const std::filesystem::path root_;
   bool is_new_ = false;   // open() has created root_
   bool is_ours_ = false;  // root_ is locked, and has no other files
-  Descriptor root_fd_;
+  raft::Descriptor root_fd_;
   std::string version_;  // the name of the new one
-  Descriptor version_fd_;
+  raft::Descriptor version_fd_;
   std::set<std::string, std::less<>> files_;
   std::set<std::string> directories_;
   std::deque<OpenEntry> open_;

@@ -10,6 +10,7 @@
 
 #include "libkv/backup/archive.h"
 #include "libraft/base/checksum.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 
@@ -43,12 +44,9 @@ Outcome<void> SentChecksums::add(const std::string& work, const std::string& nam
   const std::lock_guard lock(mutex);
   if (kv::backup::file_state(path).bytes > kChecksumsBytesMax)
     TRY(raft::rename_durably(path, work + kOlderChecksumsFile));
-  const int fd =
-      ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return refuse_errno(kExitIo, path);
-  Outcome<void> written = raft::write_all(fd, line) ? Outcome<void>() : refuse_errno(kExitIo, path);
-  ::close(fd);
-  return written;
+  const raft::Descriptor list(
+      ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  return list && raft::write_all(*list, line) ? Outcome<void>() : refuse_errno(kExitIo, path);
 }
 
 SentChecksums::SentChecksums(const std::string& work) {

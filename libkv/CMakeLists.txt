@@ -20,7 +20,7 @@ add_subdirectory(gateway)
 add_subdirectory(directory)
 add_subdirectory(legacy)
 add_subdirectory(backup)
-add_subdirectory(etcd/move)
+add_subdirectory(move)
 add_subdirectory(member)
 
 kvd_compile_together(kv_watch kv_snapshot kv_lease kv_session kv_auth kv_machine)

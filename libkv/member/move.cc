@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <set>
 
-#include "libkv/etcd/move/move.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/restored_start.h"
+#include "libkv/move/move.h"
 #include "libkv/snapshot/snapshot_rewriter.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"

@@ -1,7 +1,7 @@
 #include <fstream>
 
 #include "libkv/etcd/log_reader.h"
-#include "libkv/etcd/move/move.h"
+#include "libkv/move/move.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 #include "libraft/disk/crc32c.h"

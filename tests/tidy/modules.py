@@ -41,7 +41,7 @@ MODULES = {
     "libkv/directory": ("kv_directory", ["raft_directory", "raft_disk", "raft_membership"]),
     "libkv/legacy": ("kv_legacy", ["kv_directory", "kv_machine", "raft_repair"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
-    "libkv/etcd/move": ("kv_move", ["kv_api", "kv_directory"]),
+    "libkv/move": ("kv_move", ["kv_api", "kv_directory"]),
     "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_legacy", "kv_move", "raft_cluster"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
@@ -60,6 +60,8 @@ INTERFACE_HEADERS = {
     "libraft/node/snapshot.h": "libraft/core",
     **{f"libraft/node/{name}.h": "libraft/replica" for name in ("driver", "options", "state_machine")},
 }
+# Within a module: a header, and the files below it, which must not include it.
+UPPER_HEADERS = {"tools/backups/backups.h": ("tools/backups/input.", "tools/backups/place.")}
 # Defines the macro that marks the exports of a library. All modules of the library may include it.
 EXPORT = "export.h"
 # External libraries: the beginning of their includes, and the target that must be linked.
@@ -136,6 +138,24 @@ def check_links(lists: dict) -> list:
     return errors
 
 
+def check_folders(lists: dict) -> list:
+    """A module in the folder of another must not link a user of that one, or the folders would use each other."""
+    errors = []
+    for outer, (outer_target, _) in MODULES.items():
+        inside = {module: target for module, (target, _) in MODULES.items() if module.startswith(outer + "/")}
+        users = {target for module, (target, _) in MODULES.items() if module not in inside and outer_target in reach(target, lists)}
+        for module, target in inside.items():
+            errors += [f"{module}: links {user}, which uses {outer}; move it out of that folder"
+                       for user in sorted(users & reach(target, lists))]
+    return errors
+
+
+def check_upper_headers(paths: list) -> list:
+    return [f"{path}: includes {included}, which is built on it"
+            for path in filter(is_cpp, paths) for _, included in INCLUDE.findall(text(path))
+            if path.startswith(UPPER_HEADERS.get(included, ()))]
+
+
 def check_includes(paths: list, lists: dict) -> list:
     errors = []
     directories = {target: module for module, (target, _) in MODULES.items()}
@@ -206,4 +226,5 @@ def check_purity(paths: list, allowed) -> list:
 
 def check(paths: list, allowed) -> list:
     lists = link_lists()
-    return check_links(lists) + check_includes(paths, lists) + check_tools(paths) + check_legacy(paths) + check_purity(paths, allowed)
+    errors = check_links(lists) + check_folders(lists) + check_includes(paths, lists) + check_upper_headers(paths)
+    return errors + check_tools(paths) + check_legacy(paths) + check_purity(paths, allowed)

@@ -383,17 +383,6 @@ Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
   return {};
 }
 
-bool names_backups(const std::string& location) {
-  if (is_remote(location)) return true;
-  std::error_code ignored;
-  if (!std::filesystem::is_directory(location, ignored) ||
-      kv::DataDirectory(location).state() != kv::DataDirectory::State::kEmpty)
-    return false;
-  const BackupDirectory directory(location);
-  const Catalog catalog = directory.read_backups();
-  return !catalog.backups.empty() || !catalog.damage.empty() || !histories_in(directory.archive()).empty();
-}
-
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
                                                   const Target& target, const std::string& work,
                                                   const std::optional<Trial>& trial) {

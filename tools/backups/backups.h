@@ -11,6 +11,7 @@
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/restore.h"
 #include "tools/backups/input.h"
+#include "tools/backups/place.h"
 #include "tools/backups/remote.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
@@ -40,9 +41,6 @@ inline constexpr OptionSpec kIdentityOption =
     text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
 inline constexpr OptionSpec kHistoryOption =
     text_option("history", "ID", "use the backups of this cluster, as kvsnap status lists it");
-
-/// Whether the argument is a remote, or a directory with backups or an archive.
-bool names_backups(const std::string& location);
 
 /// A restore that is a test. It only reads the files with the key of today's uploads, and no other file takes
 /// the place of one that cannot be read.

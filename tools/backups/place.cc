@@ -7,6 +7,7 @@
 #include <system_error>
 #include <vector>
 
+#include "libkv/backup/archive.h"
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/remote_plan.h"
 #include "libkv/backup/settings.h"
@@ -93,6 +94,18 @@ bool is_remote(const std::string& place) {
          !std::filesystem::is_regular_file(place, ignored) &&
          kv::DataDirectory(place).state() == kv::DataDirectory::State::kEmpty &&
          (!is_directory || is_known_remote(place));
+}
+
+bool names_backups(const std::string& location) {
+  if (is_remote(location)) return true;
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(location, ignored) ||
+      kv::DataDirectory(location).state() != kv::DataDirectory::State::kEmpty)
+    return false;
+  const kv::backup::BackupDirectory directory(location);
+  const kv::backup::Catalog catalog = directory.read_backups();
+  return !catalog.backups.empty() || !catalog.damage.empty() ||
+         !kv::backup::histories_in(directory.archive()).empty();
 }
 
 bool is_configured_remote(const kv::backup::Settings& settings, const std::string& place) {

@@ -22,6 +22,8 @@ bool is_known_remote(const std::string& place);
 /// file, a data directory, or a directory whose NAME rclone does not know; or a directory to which backups
 /// were uploaded.
 bool is_remote(const std::string& place);
+/// Whether the argument is a remote, or a directory with backups or an archive.
+bool names_backups(const std::string& location);
 
 /// `place` may have kRemotePrefix.
 bool is_configured_remote(const kv::backup::Settings& settings, const std::string& place);

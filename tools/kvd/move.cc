@@ -14,8 +14,8 @@
 #include <map>
 #include <thread>
 
-#include "libkv/etcd/move/move.h"
 #include "libkv/member/move.h"
+#include "libkv/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/url.h"
 #include "tools/common/files/line_reader.h"

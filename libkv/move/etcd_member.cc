@@ -7,7 +7,7 @@
 
 #include "libkv/etcd/database_reader.h"
 #include "libkv/etcd/format.h"
-#include "libkv/etcd/move/move.h"
+#include "libkv/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/directory/file_system.h"

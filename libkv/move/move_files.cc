@@ -12,8 +12,8 @@
 
 #include "libkv/directory/names.h"
 #include "libkv/etcd/format.h"
-#include "libkv/etcd/move/move.h"
 #include "libkv/machine/states/complete_state.h"
+#include "libkv/move/move.h"
 #include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"

@@ -299,7 +299,7 @@ raft::MembershipTarget KvStateMachine::membership_target() const {
 }
 
 std::vector<raft::NodeId> KvStateMachine::removed_members() const {
-  const std::shared_ptr<const MemberTable> table = state_->members.published();
+  const std::shared_ptr<const StoredMemberTable> table = state_->members.published();
   const auto ids = std::views::keys(table->removed());
   return {ids.begin(), ids.end()};
 }

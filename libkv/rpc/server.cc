@@ -272,7 +272,7 @@ void ServerImpl::admit(std::unique_ptr<raft::Stream> stream, std::string peer,
   const auto found =
       std::ranges::find_if(workers_, [&](const auto& one) { return &one->loop().context() == &context; });
   ServerWorker& worker = **found;
-  auto transport = std::make_shared<Transport>(worker.loop(), std::move(stream));
+  auto transport = std::make_shared<SocketTransport>(worker.loop(), std::move(stream));
   worker.loop().inbox()->post([this, &worker, transport = std::move(transport), peer = std::move(peer),
                                counted = std::move(counted)] {
     if (!draining_) return worker.add(transport, peer, counted);

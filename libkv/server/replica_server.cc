@@ -11,7 +11,7 @@
 #include "libkv/server/health/health_monitor.h"
 #include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_context.h"
-#include "libkv/server/membership/membership_manager.h"
+#include "libkv/server/membership/membership_requests.h"
 #include "libkv/server/membership/version_monitor.h"
 #include "libkv/server/membership/voter_names.h"
 #include "libkv/server/requests/applied_terms.h"
@@ -65,13 +65,13 @@ AuthenticatorOptions auth_options(const ReplicaServerOptions& options) {
 }
 
 /// Connects the components, the state machine and the Raft driver. The work is done in these classes.
-class Member final : public ReplicaServer,
-                     public raft::RunningReplica,
-                     private MemberContext,
-                     private raft::StateMachine {
+class ReplicaServerImpl final : public ReplicaServer,
+                                public raft::RunningReplica,
+                                private MemberContext,
+                                private raft::StateMachine {
  public:
-  Member(const ReplicaServerOptions& options, ReplicaServerParts parts, raft::LogSink log,
-         ReplicaServerEvents events)
+  ReplicaServerImpl(const ReplicaServerOptions& options, ReplicaServerParts parts, raft::LogSink log,
+                    ReplicaServerEvents events)
       : options_(options),
         parts_(parts),
         events_(std::move(events)),
@@ -114,7 +114,7 @@ class Member final : public ReplicaServer,
                              .space = space_,
                              .leases = leases_}) {}
 
-  ~Member() override { Member::stop(); }
+  ~ReplicaServerImpl() override { ReplicaServerImpl::stop(); }
 
   raft::Result<void> start();
 
@@ -307,7 +307,7 @@ class Member final : public ReplicaServer,
   LeaseService leases_;
   VersionMonitor versions_;
   raft::MembershipManager membership_;
-  MembershipManager members_;
+  MembershipRequests members_;
   VoterNames names_{options_.members_publish_names, *this, machine()};
   Authenticator auth_;
   SpaceMonitor space_;
@@ -364,7 +364,7 @@ class Member final : public ReplicaServer,
   std::unique_ptr<raft::Driver> driver_;          // last, because its threads use all other members
 };
 
-raft::Result<void> Member::start() {
+raft::Result<void> ReplicaServerImpl::start() {
   term_.store(parts_.log->initial_state().hard_state.term.value(), std::memory_order_relaxed);
   raft::DriverEvents events{
       .reads_ready = [this](std::span<const std::uint64_t> tickets) { requests_.reads_ready(tickets); },
@@ -412,7 +412,7 @@ raft::Result<void> Member::start() {
   return watches_.start();
 }
 
-std::chrono::nanoseconds Member::sleep_max() const {
+std::chrono::nanoseconds ReplicaServerImpl::sleep_max() const {
   // A new cluster agrees on its version at the first tick after the last report.
   if (machine().command_version() == kBaseVersion) return {};
   if (!gate_.verdict().serves()) return {};  // the gate holds calls
@@ -420,7 +420,7 @@ std::chrono::nanoseconds Member::sleep_max() const {
                                             leases_.time_to_deadline(MemberComponent::Clock::now()));
 }
 
-std::optional<ServingJudge::Observation> Member::observe() const {
+std::optional<ServingJudge::Observation> ReplicaServerImpl::observe() const {
   const raft::Driver* const driver = started_driver();
   if (driver == nullptr) return std::nullopt;
   const raft::CoreStatus core = driver->status();
@@ -454,14 +454,14 @@ std::optional<ServingJudge::Observation> Member::observe() const {
   return seen;
 }
 
-void Member::move_leader(raft::NodeId target, TransferDone done) {
+void ReplicaServerImpl::move_leader(raft::NodeId target, TransferDone done) {
   if (!is_leader()) return done(std::unexpected(ServerError::kNotLeader));
   if (!may_lead(members(), target)) return done(std::unexpected(ServerError::kBadTransferee));
   leader_.await_leader(target, std::move(done));
   if (target != self()) driver_->transfer_leadership(target);
 }
 
-void Member::send(raft::NodeId to, const ComponentMessage& message) {
+void ReplicaServerImpl::send(raft::NodeId to, const ComponentMessage& message) {
   std::vector<raft::Message> messages;
   // The leader may rely on this term: on_status_changed() has stored it before any vote in it was sent.
   messages.emplace_back(
@@ -470,7 +470,7 @@ void Member::send(raft::NodeId to, const ComponentMessage& message) {
   parts_.transport->send(to, std::move(messages));
 }
 
-void Member::on_status_changed(const raft::CoreStatus& status) {
+void ReplicaServerImpl::on_status_changed(const raft::CoreStatus& status) {
   term_.store(status.term.value());
   components_.notify(&MemberComponent::on_status_changed, status);
   // In this order, requests wait whenever they find that the leader was just lost.
@@ -480,19 +480,19 @@ void Member::on_status_changed(const raft::CoreStatus& status) {
   if (status.leader) election_.end_election();
 }
 
-void Member::on_diverged(const Divergence& found) {
+void ReplicaServerImpl::on_diverged(const Divergence& found) {
   watches_.end_streams();
   if (events_.diverged) events_.diverged(found);
 }
 
 /// A state that replaces a damaged one is only served when it has all that clients may have seen of that one.
-void Member::note_state() {
+void ReplicaServerImpl::note_state() {
   applied_index_.store(applied().index, std::memory_order_relaxed);
   if (!has_state() && applied().index >= committed_at_start_)
     has_state_.store(true, std::memory_order_release);
 }
 
-raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
+raft::Result<void> ReplicaServerImpl::apply(std::span<const raft::Entry> entries) {
   health_.on_apply_thread();
   machine().collect(watches_.begin_batch());
   IsAwaited is_awaited;  // a runner compares the whole outcomes of all members
@@ -512,7 +512,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   return {};
 }
 
-raft::Result<raft::BackgroundWork> Member::background_work() {
+raft::Result<raft::BackgroundWork> ReplicaServerImpl::background_work() {
   health_.on_apply_thread();
   ASSIGN_OR_RETURN(const bool more, machine().compact_some());
   space_.answer_compactions();
@@ -521,7 +521,7 @@ raft::Result<raft::BackgroundWork> Member::background_work() {
   return is_done ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;
 }
 
-raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received) {
+raft::Result<void> ReplicaServerImpl::install(std::unique_ptr<raft::SnapshotSink> received) {
   RETURN_IF_ERROR(machine().install(std::move(received)));
   applied_terms_.on_applied(applied_terms_.newest(), applied().term, local_view().revision());
   if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
@@ -531,17 +531,17 @@ raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received)
 }
 
 /// Waits until the files have what is applied now. Returns false if the disk fails or counts as hung.
-bool Member::await_files() const {
+bool ReplicaServerImpl::await_files() const {
   return await_waiting_writes(machine(), [this] { return !failed_ && gate_.verdict() != kAheadOfHungDisk; });
 }
 
 /// Rows that lack answered writes would make a backup that looks complete.
-std::unique_ptr<DatabaseSnapshot> Member::open_rows() const {
+std::unique_ptr<DatabaseSnapshot> ReplicaServerImpl::open_rows() const {
   if (await_files()) return machine().open_rows();
   return unreadable_rows(machine());
 }
 
-ServerStatus Member::status() const {
+ServerStatus ReplicaServerImpl::status() const {
   const raft::CoreStatus core = driver_->status();
   ServerStatus status;
   status.cluster_id = options_.cluster_id;
@@ -563,11 +563,11 @@ ServerStatus Member::status() const {
   return status;
 }
 
-void Member::disconnected(raft::NodeId peer) {
+void ReplicaServerImpl::disconnected(raft::NodeId peer) {
   if (raft::Driver* const driver = started_driver()) driver->disconnected(peer);
 }
 
-void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
+void ReplicaServerImpl::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   raft::Driver* const driver = started_driver();
   if (driver == nullptr) return;
   for (const raft::Message& message : messages) {
@@ -583,7 +583,7 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
 }
 
 /// Entries that have waited on a slow link carry an older commit index than the heartbeats that passed them.
-void Member::note_leader_commit(const raft::AppendEntries& append) {
+void ReplicaServerImpl::note_leader_commit(const raft::AppendEntries& append) {
   if (append.term.value() < term_.load(std::memory_order_relaxed)) return;
   const bool is_new_term =
       leader_commit_term_.exchange(append.term, std::memory_order_relaxed) != append.term;
@@ -591,20 +591,20 @@ void Member::note_leader_commit(const raft::AppendEntries& append) {
     leader_commit_.store(append.commit, std::memory_order_relaxed);
 }
 
-bool Member::alive() {
+bool ReplicaServerImpl::alive() {
   const auto now = driver_->progress_counters();
   driver_->wake();  // an idle member might not step before the next call
   return std::exchange(last_progress_, now).raft_steps != now.raft_steps &&
          std::ranges::none_of(conditions(), &Condition::is_fatal);
 }
 
-void Member::resign_leadership(std::chrono::milliseconds limit) {
+void ReplicaServerImpl::resign_leadership(std::chrono::milliseconds limit) {
   if (!is_leader() || count_voters(members()) < 2) return;
   driver_->transfer_leadership(std::nullopt);
   leader_.wait_for_another(self(), limit);
 }
 
-void Member::stop() {
+void ReplicaServerImpl::stop() {
   if (!driver_) return;
   components_.notify(&MemberComponent::fail_requests);
   components_.notify(&MemberComponent::stop_threads);
@@ -616,7 +616,7 @@ void Member::stop() {
 raft::Result<std::unique_ptr<ReplicaServer>> ReplicaServer::start(const ReplicaServerOptions& options,
                                                                   ReplicaServerParts parts, raft::LogSink log,
                                                                   ReplicaServerEvents events) {
-  auto member = std::make_unique<Member>(options, parts, std::move(log), std::move(events));
+  auto member = std::make_unique<ReplicaServerImpl>(options, parts, std::move(log), std::move(events));
   RETURN_IF_ERROR(member->start());
   return member;
 }

@@ -52,9 +52,9 @@ class SingleThreadServer {
     raft::StreamSocket socket(worker_.loop().context(), {AF_UNIX, 0}, sockets[0]);
     {
       const Loop::Turn turn(worker_.loop());
-      worker_.add(
-          std::make_shared<Transport>(worker_.loop(), std::make_unique<raft::Stream>(std::move(socket))),
-          "client");
+      worker_.add(std::make_shared<SocketTransport>(worker_.loop(),
+                                                    std::make_unique<raft::Stream>(std::move(socket))),
+                  "client");
     }
     // An input that does not fit into the socket's buffer is truncated.
     static_cast<void>(::send(sockets[1], input.data(), input.size(), MSG_NOSIGNAL));

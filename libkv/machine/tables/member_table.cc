@@ -90,7 +90,7 @@ raft::Result<DecodedMember> decode_member(std::string_view key, std::string_view
   return decoded;
 }
 
-raft::Result<MemberTable> MemberTable::from_rows(const std::vector<Row>& rows) {
+raft::Result<StoredMemberTable> StoredMemberTable::from_rows(const std::vector<Row>& rows) {
   std::vector<MemberInfo> members;
   Removed removed;
   for (const auto& [key, value] : rows) {
@@ -101,27 +101,27 @@ raft::Result<MemberTable> MemberTable::from_rows(const std::vector<Row>& rows) {
       members.push_back(std::move(decoded.member));
     }
   }
-  return MemberTable(std::move(members), std::move(removed));
+  return StoredMemberTable(std::move(members), std::move(removed));
 }
 
-std::expected<MemberInfo, KvError> MemberTable::add(const AddMemberOp& op, bool inherits_urls) {
+std::expected<MemberInfo, KvError> StoredMemberTable::add(const AddMemberOp& op, bool inherits_urls) {
   return with_kv_error(
       raft::MemberTable::add(op.member, {.learners_max = op.learners_max, .inherits_urls = inherits_urls}));
 }
 
-std::expected<MemberInfo, KvError> MemberTable::remove(const RemoveMemberOp& op) {
+std::expected<MemberInfo, KvError> StoredMemberTable::remove(const RemoveMemberOp& op) {
   return with_kv_error(raft::MemberTable::remove(op.member));
 }
 
-std::expected<MemberInfo, KvError> MemberTable::update(const UpdateMemberOp& op, bool is_announced) {
+std::expected<MemberInfo, KvError> StoredMemberTable::update(const UpdateMemberOp& op, bool is_announced) {
   return with_kv_error(raft::MemberTable::update(op.member, op.peer_urls, is_announced));
 }
 
-std::expected<MemberInfo, KvError> MemberTable::promote(const PromoteMemberOp& op) {
+std::expected<MemberInfo, KvError> StoredMemberTable::promote(const PromoteMemberOp& op) {
   return with_kv_error(raft::MemberTable::promote(op.member));
 }
 
-std::vector<Row> MemberTable::take_changed_rows(bool keep_urls) {
+std::vector<Row> StoredMemberTable::take_changed_rows(bool keep_urls) {
   std::vector<Row> rows;
   for (const raft::NodeId id : take_changed()) {
     const MemberInfo* const member = find(id);
@@ -132,9 +132,9 @@ std::vector<Row> MemberTable::take_changed_rows(bool keep_urls) {
   return rows;
 }
 
-raft::Result<MemberTable> load_members(const Store& store) {
+raft::Result<StoredMemberTable> load_members(const Store& store) {
   ASSIGN_OR_RETURN(const auto rows, store.rows(kMemberPrefix));
-  return MemberTable::from_rows(rows);
+  return StoredMemberTable::from_rows(rows);
 }
 
 }  // namespace kv

@@ -36,10 +36,10 @@ KV_EXPORT raft::Result<DecodedMember> decode_member(std::string_view key, std::s
 class Store;
 
 /// The checks are etcd's, in etcd's order (ETCD_API.md#cluster).
-class MemberTable : public raft::MemberTable {
+class StoredMemberTable : public raft::MemberTable {
  public:
   using raft::MemberTable::MemberTable;
-  static raft::Result<MemberTable> from_rows(const std::vector<Row>& rows);
+  static raft::Result<StoredMemberTable> from_rows(const std::vector<Row>& rows);
 
   void publish(const PublishMemberOp& op) { raft::MemberTable::publish(op.member, op.name, op.client_urls); }
   /// `inherits_urls` needs kInheritedUrlsVersion, and `is_announced` needs kSwappedUrlsVersion.
@@ -53,6 +53,6 @@ class MemberTable : public raft::MemberTable {
   [[nodiscard]] std::vector<Row> take_changed_rows(bool keep_urls = true);
 };
 
-raft::Result<MemberTable> load_members(const Store& store);
+raft::Result<StoredMemberTable> load_members(const Store& store);
 
 }  // namespace kv

@@ -139,7 +139,7 @@ struct ReplicatedState {
   const std::uint32_t supported_version;  ///< the newest command version that this program supports
 
   std::vector<AnyTable*> tables;  ///< the following ones, so it must be declared first
-  PublishedTable<MemberTable> members{tables, load_members};
+  PublishedTable<StoredMemberTable> members{tables, load_members};
   PublishedTable<AlarmTable> alarms{tables, load_alarms};
   PublishedTable<raft::Configuration> configuration{tables, load_configuration};
   PublishedTable<AuthTable> auth{tables, load_auth};

@@ -70,7 +70,7 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   const std::string where = name_of(options);
   auto stream = std::make_unique<raft::Stream>(std::move(socket));
   if (tls) stream->use_tls(*tls, host_of(options));
-  auto transport = std::make_shared<Transport>(client_loop.loop(), std::move(stream));
+  auto transport = std::make_shared<SocketTransport>(client_loop.loop(), std::move(stream));
   auto connection = std::make_shared<ClientConnection>(client_loop, options, std::move(transport));
   std::future<Status> ready = connection->ready();
   const auto start = [&client_loop, connection] {

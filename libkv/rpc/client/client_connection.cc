@@ -26,7 +26,7 @@ std::string name_of(const ChannelOptions& options) {
 }
 
 ClientConnection::ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options,
-                                   std::shared_ptr<Transport> transport)
+                                   std::shared_ptr<SocketTransport> transport)
     : client_loop_(client_loop),
       loop_(client_loop.loop()),
       inbox_(loop_.inbox()),

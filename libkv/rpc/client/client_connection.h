@@ -115,7 +115,8 @@ std::string name_of(const ChannelOptions& options);
 /// connected() and receive_message_bytes_max(), which are thread-safe.
 class ClientConnection final : public Flushable, public LoopUser, private TransportEvents, private H2Events {
  public:
-  ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport);
+  ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options,
+                   std::shared_ptr<SocketTransport> transport);
 
   /// The result is OK when the server's SETTINGS frame arrives, or says why the connection has failed before
   /// that. Called once, on any thread, before start().
@@ -179,7 +180,7 @@ class ClientConnection final : public Flushable, public LoopUser, private Transp
   const std::string authority_;
   std::atomic<bool> connected_ = true;
 
-  std::shared_ptr<Transport>
+  std::shared_ptr<SocketTransport>
       transport_;  // shared with pending I/O operations; null after the connection was lost
   std::optional<std::promise<Status>> ready_{std::in_place};  // until it has its value
   raft::Cause cause_ = raft::Cause::kOther;

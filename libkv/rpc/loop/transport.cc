@@ -11,12 +11,12 @@
 
 namespace kv::rpc {
 
-Transport::Transport(Loop& loop, std::unique_ptr<raft::Stream> stream)
+SocketTransport::SocketTransport(Loop& loop, std::unique_ptr<raft::Stream> stream)
     : loop_(loop), stream_(std::move(stream)) {}
 
-Transport::~Transport() = default;
+SocketTransport::~SocketTransport() = default;
 
-void Transport::start(TransportEvents& events) {
+void SocketTransport::start(TransportEvents& events) {
   events_ = &events;
   // The caller does not expect events yet.
   boost::asio::post(stream_->socket().get_executor(), [self = shared_from_this()] {
@@ -24,7 +24,7 @@ void Transport::start(TransportEvents& events) {
   });
 }
 
-void Transport::on_handshake(const error_code& error) {
+void SocketTransport::on_handshake(const error_code& error) {
   if (events_ == nullptr) return;
   Loop::Turn turn(loop_);
   if (stream_->is_tls_error(error)) {
@@ -39,19 +39,19 @@ void Transport::on_handshake(const error_code& error) {
   if (!waiting_) wait_readable();
 }
 
-void Transport::resume() {
+void SocketTransport::resume() {
   paused_ = false;
   if (ready_ && !waiting_) wait_readable();
 }
 
-void Transport::wait_readable() {
+void SocketTransport::wait_readable() {
   if (events_ == nullptr || paused_) return;
   waiting_ = true;
   stream_->async_wait_readable(
       [self = shared_from_this()](const error_code& error) { self->on_readable(error); });
 }
 
-void Transport::on_readable(const error_code& error) {
+void SocketTransport::on_readable(const error_code& error) {
   waiting_ = false;
   if (events_ == nullptr) return;
   Loop::Turn turn(loop_);
@@ -65,7 +65,7 @@ void Transport::on_readable(const error_code& error) {
   if (!waiting_) wait_readable();
 }
 
-void Transport::write(std::string_view bytes) {
+void SocketTransport::write(std::string_view bytes) {
   error_code error;
   const std::size_t count = stream_->write_some(bytes, error);
   if (error) {
@@ -81,12 +81,12 @@ void Transport::write(std::string_view bytes) {
   wait_writable();
 }
 
-void Transport::wait_writable() {
+void SocketTransport::wait_writable() {
   stream_->async_wait_writable(
       [self = shared_from_this()](const error_code& error) { self->on_writable(error); });
 }
 
-void Transport::on_writable(const error_code& error) {
+void SocketTransport::on_writable(const error_code& error) {
   if (events_ == nullptr) return;
   Loop::Turn turn(loop_);
   if (error) return fail(error);
@@ -95,27 +95,27 @@ void Transport::on_writable(const error_code& error) {
   if (rest_.empty() && events_ != nullptr) events_->on_writable();
 }
 
-void Transport::limit_unsent_bytes(int bytes) {
+void SocketTransport::limit_unsent_bytes(int bytes) {
   // This fails for Unix domain sockets, which hold little anyway.
   static_cast<void>(
       setsockopt(stream_->socket().native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)));
 }
 
-void Transport::end_output() {
+void SocketTransport::end_output() {
   stream_->end_output();
 }
 
-void Transport::close() {
+void SocketTransport::close() {
   events_ = nullptr;
   stream_->close();
 }
 
-void Transport::fail(const error_code& error) {
+void SocketTransport::fail(const error_code& error) {
   has_tls_mismatch_ = stream_->is_tls_mismatch(error);
   fail(raft::closed_by_peer(error) ? "closed by the peer" : error.message());
 }
 
-void Transport::fail(std::string_view reason) {
+void SocketTransport::fail(std::string_view reason) {
   if (events_ == nullptr) return;
   std::exchange(events_, nullptr)->on_closed(reason);
 }

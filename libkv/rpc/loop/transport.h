@@ -35,11 +35,11 @@ class TransportEvents {
 /// A connection, with or without TLS. Reads into the event loop's buffer when data has arrived, so that idle
 /// connections need no buffer. Shared by its user and by pending I/O operations. Used on the event loop's
 /// thread only.
-class Transport final : public std::enable_shared_from_this<Transport> {
+class SocketTransport final : public std::enable_shared_from_this<SocketTransport> {
  public:
   /// The socket of `stream` must be connected and belong to the io_context of `loop`.
-  Transport(Loop& loop, std::unique_ptr<raft::Stream> stream);
-  ~Transport();
+  SocketTransport(Loop& loop, std::unique_ptr<raft::Stream> stream);
+  ~SocketTransport();
 
   /// Makes the TLS handshake, if there is one, and starts to read. `events` must remain valid until close()
   /// is called.

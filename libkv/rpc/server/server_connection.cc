@@ -14,7 +14,7 @@ constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 }  // namespace
 
-ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<Transport> transport,
+ServerConnection::ServerConnection(ServerWorker& worker, std::shared_ptr<SocketTransport> transport,
                                    std::string peer, std::shared_ptr<const void> counted)
     : worker_(worker),
       transport_(std::move(transport)),

@@ -87,7 +87,7 @@ class ServerWorker;
 class ServerConnection final : public Flushable, private TransportEvents {
  public:
   /// `counted` is destroyed with the connection.
-  ServerConnection(ServerWorker& worker, std::shared_ptr<Transport> transport, std::string peer,
+  ServerConnection(ServerWorker& worker, std::shared_ptr<SocketTransport> transport, std::string peer,
                    std::shared_ptr<const void> counted);
 
   void start();
@@ -126,7 +126,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void limit_lingering();
 
   ServerWorker& worker_;
-  std::shared_ptr<Transport> transport_;  // shared with pending I/O operations
+  std::shared_ptr<SocketTransport> transport_;  // shared with pending I/O operations
   const std::string peer_;
   std::shared_ptr<const void> counted_;  // shared by the connections from the same address
   std::unique_ptr<Protocol> protocol_;

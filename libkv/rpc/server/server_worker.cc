@@ -49,7 +49,7 @@ ServerWorker::ServerWorker(const ServerShared& shared, std::string name, std::fu
       loop_(std::move(name)),
       stalls_(loop_, *shared.memory, *shared.slow_tasks, shared.options.slow_reader_time) {}
 
-void ServerWorker::add(std::shared_ptr<Transport> transport, std::string peer,
+void ServerWorker::add(std::shared_ptr<SocketTransport> transport, std::string peer,
                        std::shared_ptr<const void> counted) {
   if (closed_) return;
   change(open_connections_, 1);

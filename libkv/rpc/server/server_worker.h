@@ -83,7 +83,7 @@ class ServerWorker {
   [[nodiscard]] const auto& connections() const { return connections_; }
 
   /// `counted` is destroyed with the connection.
-  void add(std::shared_ptr<Transport> transport, std::string peer,
+  void add(std::shared_ptr<SocketTransport> transport, std::string peer,
            std::shared_ptr<const void> counted = nullptr);
   void remove(ServerConnection& connection);
   /// A connection was closed, or has sent all its output.

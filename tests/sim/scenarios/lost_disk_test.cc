@@ -4,7 +4,7 @@
 
 #include "libkv/directory/member_files.h"
 #include "libkv/machine/command_version.h"
-#include "libkv/server/membership/membership_manager.h"
+#include "libkv/server/membership/membership_requests.h"
 #include "libraft/core/describe.h"
 #include "libraft/membership/reconfiguration.h"
 #include "tests/sim/run/seed.h"

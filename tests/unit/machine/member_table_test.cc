@@ -65,9 +65,9 @@ class MembersTest : public ::testing::Test {
   }
 
   /// Loads a new table from all rows that were written so far.
-  MemberTable reread() {
+  StoredMemberTable reread() {
     for (auto& [key, value] : table_.take_changed_rows()) rows_[key] = value;
-    auto table = MemberTable::from_rows({rows_.begin(), rows_.end()});
+    auto table = StoredMemberTable::from_rows({rows_.begin(), rows_.end()});
     EXPECT_TRUE(table.has_value());
     return std::move(*table);
   }
@@ -78,12 +78,12 @@ class MembersTest : public ::testing::Test {
 
   /// Checks after each test that the rows contain the same data as the table.
   void TearDown() override {
-    const MemberTable again = reread();
+    const StoredMemberTable again = reread();
     EXPECT_EQ(again.list(), table_.list());
     EXPECT_EQ(again.removed(), table_.removed());
   }
 
-  MemberTable table_{{voter(kC), voter(kA), voter(kB)}};
+  StoredMemberTable table_{{voter(kC), voter(kA), voter(kB)}};
   std::map<std::string, std::string> rows_;
 };
 

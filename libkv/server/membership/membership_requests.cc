@@ -1,4 +1,4 @@
-#include "libkv/server/membership/membership_manager.h"
+#include "libkv/server/membership/membership_requests.h"
 
 #include <algorithm>
 #include <utility>
@@ -54,8 +54,8 @@ Operation operation_of(const raft::MemberChange& change) {
   std::unreachable();
 }
 
-MembershipManager::MembershipManager(const ForwardedRequestsOptions& promotions, MemberContext& context,
-                                     const KvStateMachine& machine, raft::MembershipManager& changes)
+MembershipRequests::MembershipRequests(const ForwardedRequestsOptions& promotions, MemberContext& context,
+                                       const KvStateMachine& machine, raft::MembershipManager& changes)
     : context_(context),
       machine_(machine),
       promotions_(promotions, context,
@@ -75,29 +75,29 @@ MembershipManager::MembershipManager(const ForwardedRequestsOptions& promotions,
 
 /// The member table changes with membership commands, and with the configurations that complete such a
 /// change.
-void MembershipManager::on_applied(AppliedBatch& batch) {
+void MembershipRequests::on_applied(AppliedBatch& batch) {
   const bool configured = std::ranges::any_of(
       batch.entries, [](const raft::Entry& entry) { return entry.type == raft::EntryType::kConfiguration; });
   if (configured || batch.holds<MembersResult>()) update();
 }
 
-void MembershipManager::on_message(raft::NodeId from, const ComponentMessage& message) {
+void MembershipRequests::on_message(raft::NodeId from, const ComponentMessage& message) {
   if (message.kind == ComponentMessageKind::kPromotion) return promotions_.on_message(from, message);
   if (auto urls = decode_peer_urls_message(message)) changes_.announcer().on_urls(from, std::move(*urls));
 }
 
-void MembershipManager::on_tick(Clock::time_point now) {
+void MembershipRequests::on_tick(Clock::time_point now) {
   promotions_.on_tick(now);
   changes_.on_tick(now);
 }
 
-void MembershipManager::fail_requests() {
+void MembershipRequests::fail_requests() {
   promotions_.fail_requests();
   changes_.stop();
 }
 
 template <class Result, class Done>
-void MembershipManager::answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done) {
+void MembershipRequests::answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done) {
   changes_.await_configuration(
       voter, [result = std::move(result), done = std::move(done)](const raft::Result<void>& configured) {
         if (configured) return done(result);
@@ -108,7 +108,7 @@ void MembershipManager::answer_when_configured(std::optional<raft::NodeId> voter
 }
 
 /// A repeated removal, which finds no member, waits as well.
-WriteDone MembershipManager::after_configuration(std::optional<raft::NodeId> voter, WriteDone done) {
+WriteDone MembershipRequests::after_configuration(std::optional<raft::NodeId> voter, WriteDone done) {
   return [this, voter, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
     const bool waits =
         outcome && (outcome->result || (!voter && outcome->result.error() == KvError::kMemberNotFound));
@@ -116,13 +116,13 @@ WriteDone MembershipManager::after_configuration(std::optional<raft::NodeId> vot
   };
 }
 
-ReadDone MembershipManager::after_removals(const ReadDone& done) {
+ReadDone MembershipRequests::after_removals(const ReadDone& done) {
   return [this, done](std::expected<ReadView, RequestFailure> view) {
     view ? answer_when_configured(std::nullopt, std::move(view), done) : done(std::move(view));
   };
 }
 
-std::optional<ServerError> MembershipManager::check_change(const Operation& operation) const {
+std::optional<ServerError> MembershipRequests::check_change(const Operation& operation) const {
   const auto change = change_of(operation);
   const auto refusal = change ? changes_.check_change(*change) : std::nullopt;
   if (!refusal) return std::nullopt;
@@ -139,7 +139,7 @@ std::optional<ServerError> MembershipManager::check_change(const Operation& oper
 
 /// The decision of the leader: only the leader knows how far a learner has caught up. If the member does not
 /// exist or is not a learner, the promotion is allowed here, and the member table rejects it.
-PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const {
+PromotionVerdict MembershipRequests::check_promotion(raft::NodeId learner) const {
   const Operation operation = PromoteMemberOp{learner};
   if (learner_to_promote(context_.members(), *change_of(operation)) &&
       std::ranges::count(context_.caught_up_peers(), learner) == 0) {
@@ -151,7 +151,7 @@ PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const 
                                                  : PromotionVerdict::kNotEnoughStarted;
 }
 
-void MembershipManager::change(Operation operation, WriteDone done, const WriteOptions& options) {
+void MembershipRequests::change(Operation operation, WriteDone done, const WriteOptions& options) {
   if (const auto* const promotion = std::get_if<PromoteMemberOp>(&operation)) {
     return promote(*promotion, after_configuration(promotion->member, std::move(done)), options);
   }
@@ -172,7 +172,7 @@ void MembershipManager::change(Operation operation, WriteDone done, const WriteO
   may_be_behind ? context_.read([decide](const auto&) { decide(); }) : decide();
 }
 
-void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options) {
+void MembershipRequests::promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options) {
   promotions_.submit(
       {.learner = op.member}, [this, op, options, done = std::move(done)](const auto& verdict) {
         if (verdict == PromotionVerdict::kAllowed) return context_.write(op, done, options);

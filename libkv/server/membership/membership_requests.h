@@ -28,12 +28,12 @@ std::string manual_replacement(const raft::MemberChange& change, const MemberInf
                                std::uint64_t cluster);
 
 /// Thread-safe.
-class MembershipManager final : public MemberComponent {
+class MembershipRequests final : public MemberComponent {
  public:
   /// `promotions`: for the requests that ask the leader whether a learner can be promoted. Does not own the
   /// other arguments.
-  MembershipManager(const ForwardedRequestsOptions& promotions, MemberContext& context,
-                    const KvStateMachine& machine, raft::MembershipManager& changes);
+  MembershipRequests(const ForwardedRequestsOptions& promotions, MemberContext& context,
+                     const KvStateMachine& machine, raft::MembershipManager& changes);
 
   /// See KvServer::change_members.
   void change(Operation operation, WriteDone done, const WriteOptions& options);

@@ -104,6 +104,9 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
              status.command_version);
   page.gauge("kvd_command_version_supported",
              "Newest version of the replicated commands that this member supports.", kSupportedVersion);
+  page.gauge("kvd_log_copied",
+             "Whether this member's files were copied, and it has not caught up with a leader since: 1 or 0.",
+             status.is_copy);
   page.gauge("kvd_state_diverged",
              "Whether this member's state has diverged from that of a majority: 1 or 0.", status.diverged);
   page.gauge("kvd_state_verified_index",

@@ -295,6 +295,7 @@ class ReplicaServerImpl final : public ReplicaServer,
   std::atomic<std::uint64_t> term_ = 0;
   AppliedTerms applied_terms_{machine().applied().term, machine().view().revision()};
   std::atomic<bool> has_leader_ = false;
+  std::atomic<bool> is_copy_ = parts_.copy_caught_up != nullptr;
   std::atomic<raft::Index> applied_index_ = machine().applied().index;
   std::atomic<raft::Index> leader_commit_;  // the highest that a leader has reported in this term:
   std::atomic<raft::Term> leader_commit_term_;
@@ -385,6 +386,10 @@ raft::Result<void> ReplicaServerImpl::start() {
       .sleep_max = [this] { return sleep_max(); },
       .snapshot_sent = options_.snapshot_sent,
   };
+  const auto on_caught_up = [this] {
+    is_copy_ = false;
+    parts_.copy_caught_up();
+  };
   const raft::DriverParts parts{
       .log = parts_.log,
       .machine = this,
@@ -397,7 +402,7 @@ raft::Result<void> ReplicaServerImpl::start() {
       .log_room = options_.log_room,
       .state_sources = parts_.state_sources,
       .shares_steps = true,
-      .copy_caught_up = parts_.copy_caught_up};
+      .copy_caught_up = is_copy_ ? std::function(on_caught_up) : nullptr};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);
@@ -552,6 +557,7 @@ ServerStatus ReplicaServerImpl::status() const {
   status.applied = driver_->applied();
   status.learner = is_learner();
   status.diverged = has_diverged();
+  status.is_copy = is_copy_;
   status.agreed_index = divergence_.agreed_index();
   status.command_version = machine().command_version();
   status.proposals_committed = core.commit.value();

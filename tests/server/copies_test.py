@@ -136,11 +136,16 @@ class MovedFiles(unittest.TestCase):
                 server.start()
             for server in cluster.servers:
                 await_catching_up(server)
+                self.assertEqual(server.metric("kvd_log_copied"), 0)
             stop_all(cluster)
             moved, other, _ = cluster.servers
             shell(move, moved)
             other.start()
-            shell(re.search(r'after: (rm [^"]+)', moved.start().wait_for_log(WAITS)[0])[1], moved)
+            warning = moved.start().wait_for_log(WAITS)[0]
+            diagnosis = f"the files of {moved.name} were copied"
+            wait_until(lambda: diagnosis in " ".join(kvctl.run("doctor", endpoints=other.endpoint).stdout.split()),
+                       "doctor names the copy", WAIT_SECONDS)
+            shell(re.search(r'after: (rm [^"]+)', warning)[1], moved)
             moved.terminate()
             moved.start().wait_healthy(WAIT_SECONDS)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=moved.endpoint), "v\n")

@@ -257,6 +257,23 @@ TEST(Findings, SayHowManyMoreFailuresTheClusterTolerates) {
   EXPECT_TRUE(examine(cluster)[0].text.starts_with("the cluster has no quorum: 2 of 5"));
 }
 
+TEST(Findings, NoElectionIsPromisedWhileACopiedMemberWaitsForADeadOne) {
+  const auto leaderless = [](std::size_t members) {
+    ClusterReport cluster = healthy_cluster(members);
+    for (auto& member : cluster.members) member.status->set_leader(0);
+    set_metric(cluster, 1, "kvd_log_copied", "1");
+    stop(cluster, 2);
+    return examine(cluster).at(0);
+  };
+  const Finding blocked = leaderless(3);
+  EXPECT_TRUE(blocked.text.contains("the files of b were copied")) << blocked.text;
+  EXPECT_TRUE(blocked.text.ends_with("it waits for c")) << blocked.text;
+  EXPECT_TRUE(next_of(blocked).starts_with("start the other voting members")) << next_of(blocked);
+  EXPECT_TRUE(next_of(blocked).contains("waiting-for-members")) << next_of(blocked);
+  EXPECT_EQ(blocked.next.machine, "the machine of b");
+  EXPECT_EQ(leaderless(5).next.text, "wait for an election") << "three members can vote";
+}
+
 TEST(Findings, AMemberThatHasNotStartedVotesOnlyInEtcd) {
   ClusterReport cluster = healthy_cluster(2);
   stop(cluster, 1);

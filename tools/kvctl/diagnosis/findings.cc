@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "libraft/base/format.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
@@ -65,6 +66,22 @@ Advice start_the_others() {
   return {"start the others. If their data is lost, see MAJORITY LOST in kvd-recovery(7) instead",
           {local_command({"systemctl", "start", "kvd"})},
           "their machines"};
+}
+
+bool has_copied_log(const MemberReport& member) {
+  return member.metrics.sum("kvd_log_copied").value_or(0) > 0;
+}
+
+/// For a member whose files were copied. With all voters, it elects a leader that has every acknowledged
+/// write. The command in its log makes it vote without them, which loses writes if the copy is an old one.
+Advice advice_for_copy(const MemberReport& copy) {
+  Advice advice = search_log_of(
+      copy, "waiting-for-members",
+      "start the other voting members, which loses nothing. If one is lost or all run already, and the "
+      "copied files are the newest that the member has had, run the command in its log and restart it; see "
+      "OLD DATA DIRECTORY STARTED in kvd-recovery(7)");
+  advice.is_alternative = true;
+  return advice;
 }
 
 /// Uses the ID, because a name may be shared, or may look like an option or like the ID of another member.
@@ -145,7 +162,7 @@ class Examination {
             "it runs, but knows no leader, so the cluster may have no quorum; other members that it is "
             "connected to: " +
                 std::to_string(std::llround(peers)),
-            start_the_others());
+            has_copied_log(member) ? advice_for_copy(member) : start_the_others());
       }
       check_member(member);
     }
@@ -213,8 +230,7 @@ class Examination {
                std::ranges::none_of(cluster_.members, [](const MemberReport& member) {
                  return member.status && member.status->leader() != 0;
                })) {
-      add(Severity::kError, "", "the cluster has no leader",
-          {"wait for an election", {kvctl_command({"wait", "leader", "--timeout", "60s"})}});
+      explain_missing_leader(quorum);
     } else if (alive < voters && alive == quorum) {
       add(Severity::kError, "",
           "if one more voting member fails, the cluster has no quorum: only " + std::to_string(alive) +
@@ -242,6 +258,27 @@ class Examination {
               std::to_string(voters - 1),
           {"add a member", {local_command({"kvctl", "help", "member", "add"})}});
     }
+  }
+
+  /// A quorum responds. But a member whose files were copied votes only once it has heard from all voters
+  /// (libraft/core/copied_log.h), so an election is certain to come only if the others are a quorum too.
+  void explain_missing_leader(std::size_t quorum) {
+    const auto is_copy = [this](const MemberReport& one) { return votes(one) && has_copied_log(one); };
+    const auto may_vote = [&](const MemberReport& one) { return votes(one) && one.status && !is_copy(one); };
+    const auto copy = std::ranges::find_if(cluster_.members, is_copy);
+    if (copy == cluster_.members.end() ||
+        std::cmp_greater_equal(std::ranges::count_if(cluster_.members, may_vote), quorum)) {
+      return add(Severity::kError, "", "the cluster has no leader",
+                 {"wait for an election", {kvctl_command({"wait", "leader", "--timeout", "60s"})}});
+    }
+    const std::string missing =
+        cluster_.names_of([this](const MemberReport& one) { return votes(one) && !one.status; });
+    add(Severity::kError, "",
+        raft::formatted(
+            "the cluster has no leader: the files of {} were copied, and such a member votes only "
+            "once it has heard from all voting members{}",
+            cluster_.names_of(is_copy), missing.empty() ? "" : "; it waits for " + missing),
+        advice_for_copy(*copy));
   }
 
   /// A compaction destroys the history, so it is advised only if it may help.

@@ -113,35 +113,31 @@ bool is_log_file(std::string_view output) {
 
 std::error_code LogFile::append(std::string_view line) {
   const std::error_code rotation_error = rotation_ ? rotate_if_full(path_, *rotation_) : std::error_code();
-  if (descriptor_ < 0) {
+  if (!descriptor_) {
     // As in etcd. If this fails, so does open().
     std::error_code ignored;
     if (rotation_) std::filesystem::create_directories(std::filesystem::path(path_).parent_path(), ignored);
-    descriptor_ = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
-                         kLogFileMode);
+    descriptor_.reset(::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
+                             kLogFileMode));
   }
   struct stat file{};
-  if (descriptor_ < 0 || ::fstat(descriptor_, &file) != 0) return {errno, std::generic_category()};
+  if (!descriptor_ || ::fstat(*descriptor_, &file) != 0) return {errno, std::generic_category()};
   if (S_ISREG(file.st_mode) && file.st_size == 0) is_inside_line_ = false;
   std::error_code error = is_inside_line_ ? write("\n") : std::error_code();
   if (!error) error = write(line);
-  if (!S_ISFIFO(file.st_mode) || error == std::errc::broken_pipe) close();
+  if (!S_ISFIFO(file.st_mode) || error == std::errc::broken_pipe) descriptor_.reset();
   return error ? error : rotation_error;
 }
 
 std::error_code LogFile::write(std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
+    const ssize_t written = ::write(*descriptor_, bytes.data(), bytes.size());
     if (written <= 0) return {written == 0 ? EIO : errno, std::generic_category()};
     const auto count = static_cast<std::size_t>(written);
     is_inside_line_ = bytes[count - 1] != '\n';
     bytes.remove_prefix(count);
   }
   return {};
-}
-
-void LogFile::close() {
-  if (descriptor_ >= 0) ::close(std::exchange(descriptor_, -1));
 }
 
 }  // namespace tools::kvd

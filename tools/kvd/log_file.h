@@ -8,6 +8,8 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/base/descriptor.h"
+
 namespace tools::kvd {
 
 struct LogRotation {
@@ -30,20 +32,16 @@ class LogFile {
  public:
   LogFile(std::string path, std::optional<LogRotation> rotation)
       : path_(std::move(path)), rotation_(rotation) {}
-  ~LogFile() { close(); }
-  LogFile(const LogFile&) = delete;
-  LogFile& operator=(const LogFile&) = delete;
 
   /// Does not wait for a full pipe. After a line that was cut short, the next one begins on a new line.
   std::error_code append(std::string_view line);
 
  private:
   std::error_code write(std::string_view bytes);
-  void close();
 
   const std::string path_;
   const std::optional<LogRotation> rotation_;
-  int descriptor_ = -1;
+  raft::Descriptor descriptor_;
   bool is_inside_line_ = false;
 };
 

@@ -17,6 +17,7 @@
 #include <streambuf>
 #include <string_view>
 
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/utf8.h"
 #include "tools/common/files/line_reader.h"
@@ -32,20 +33,18 @@ class TerminalWithoutEcho {
  public:
   TerminalWithoutEcho() {
     const sigset_t ending_signals = signal_set({SIGINT, SIGTERM, SIGHUP, SIGQUIT});
-    signals_ = signalfd(-1, &ending_signals, SFD_CLOEXEC);
+    signals_.reset(signalfd(-1, &ending_signals, SFD_CLOEXEC));
     sigset_t blocked_signals = ending_signals;
     sigaddset(&blocked_signals, SIGTSTP);  // if the process were stopped now, the shell would have no echo
     pthread_sigmask(SIG_BLOCK, &blocked_signals, &original_signal_mask_);
-    terminal_ = open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC);
-    if (terminal_ < 0 || tcgetattr(terminal_, &original_settings_) != 0) return;
+    terminal_.reset(open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC));
+    if (!terminal_ || tcgetattr(*terminal_, &original_settings_) != 0) return;
     termios without_echo = original_settings_;
     without_echo.c_lflag &= ~static_cast<tcflag_t>(ECHO | ECHONL);
-    echo_is_off_ = tcsetattr(terminal_, TCSAFLUSH, &without_echo) == 0;
+    echo_is_off_ = tcsetattr(*terminal_, TCSAFLUSH, &without_echo) == 0;
   }
   ~TerminalWithoutEcho() {
-    if (echo_is_off_) tcsetattr(terminal_, TCSADRAIN, &original_settings_);
-    if (terminal_ >= 0) close(terminal_);
-    if (signals_ >= 0) close(signals_);
+    if (echo_is_off_) tcsetattr(*terminal_, TCSADRAIN, &original_settings_);
     pthread_sigmask(SIG_SETMASK, &original_signal_mask_,
                     nullptr);  // signals that arrived meanwhile are delivered now
   }
@@ -54,17 +53,17 @@ class TerminalWithoutEcho {
 
   [[nodiscard]] bool is_ready() const { return echo_is_off_; }
 
-  void print(std::string_view text) const { static_cast<void>(raft::write_all(terminal_, text)); }
+  void print(std::string_view text) const { static_cast<void>(raft::write_all(*terminal_, text)); }
 
   /// Reads the next line. Returns false if a signal arrived or the terminal was closed.
   bool read_line(std::string& line) const {
     for (;;) {
-      std::array<pollfd, 2> sources = {{{terminal_, POLLIN, 0}, {signals_, POLLIN, 0}}};
+      std::array<pollfd, 2> sources = {{{*terminal_, POLLIN, 0}, {*signals_, POLLIN, 0}}};
       if (poll(sources.data(), sources.size(), -1) < 0 && errno != EINTR) return false;
       if (sources[1].revents != 0) return false;
       if (sources[0].revents == 0) continue;
       std::array<char, kPasswordBytesMax> bytes{};
-      const ssize_t count = read(terminal_, bytes.data(), bytes.size());
+      const ssize_t count = read(*terminal_, bytes.data(), bytes.size());
       if (count <= 0) return false;
       line.append(bytes.data(), static_cast<std::size_t>(count));
       if (line.ends_with('\n')) {
@@ -77,8 +76,8 @@ class TerminalWithoutEcho {
 
  private:
   TerminalGuard guard_;
-  int terminal_ = -1;
-  int signals_ = -1;
+  raft::Descriptor terminal_;
+  raft::Descriptor signals_;
   bool echo_is_off_ = false;
   termios original_settings_{};
   sigset_t original_signal_mask_{};

@@ -121,13 +121,13 @@ bool remove_entry(int parent, const char* name) {
 
 bool UseLock::take(const std::string& path, int directory) {
   release();
-  fd_ = ::openat(directory, path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd_ < 0) return false;
-  const bool is_taken = ::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  fd_.reset(::openat(directory, path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (!fd_) return false;
+  const bool is_taken = ::flock(*fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   // The previous holder may have renamed or removed the file.
   struct stat named{};
   struct stat open{};
-  if (!is_taken && ::fstatat(directory, path.c_str(), &named, 0) == 0 && ::fstat(fd_, &open) == 0 &&
+  if (!is_taken && ::fstatat(directory, path.c_str(), &named, 0) == 0 && ::fstat(*fd_, &open) == 0 &&
       named.st_dev == open.st_dev && named.st_ino == open.st_ino)
     return true;
   release();
@@ -136,7 +136,7 @@ bool UseLock::take(const std::string& path, int directory) {
 }
 
 void UseLock::release() {
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  fd_.reset();
 }
 
 bool remove_siblings(const std::string& file) {

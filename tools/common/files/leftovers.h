@@ -9,23 +9,20 @@
 #include <span>
 #include <string>
 
+#include "libraft/base/descriptor.h"
+
 namespace tools {
 
 /// An exclusive lock, which shows that temporary files are in use.
 class UseLock {
  public:
-  UseLock() = default;
-  ~UseLock() { release(); }
-  UseLock(const UseLock&) = delete;
-  UseLock& operator=(const UseLock&) = delete;
-
   /// Creates the file if necessary. On failure, errno is EWOULDBLOCK if another process has it.
   [[nodiscard]] bool take(const std::string& path, int directory = AT_FDCWD);
   void release();
-  [[nodiscard]] int fd() const { return fd_; }
+  [[nodiscard]] int fd() const { return *fd_; }
 
  private:
-  int fd_ = -1;
+  raft::Descriptor fd_;
 };
 
 /// What to remove, relative to a file that is locked while it is in use.

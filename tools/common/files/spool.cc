@@ -28,10 +28,10 @@ std::string spool_directory() {
   return chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
 }
 
-Outcome<int> create_nameless_file() {
+Outcome<raft::Descriptor> create_nameless_file() {
   std::string path = spool_directory() + "/kvd-spool-XXXXXX";
-  const int fd = ::mkostemp(path.data(), O_CLOEXEC);
-  if (fd < 0) return refuse_errno(kExitCantCreate, spool_directory());
+  raft::Descriptor fd(::mkostemp(path.data(), O_CLOEXEC));
+  if (!fd) return refuse_errno(kExitCantCreate, spool_directory());
   ::unlink(path.c_str());
   return fd;
 }
@@ -79,12 +79,12 @@ void Spool::write_blocks() {
 }
 
 Outcome<void> Spool::write_block(const std::string& block) {
-  if (fd_ < 0) {
+  if (!fd_) {
     TRY_ASSIGN(fd_, create_nameless_file());
   }
-  const bool fits = can_grow(fd_, file_bytes_, block.size());
+  const bool fits = can_grow(*fd_, file_bytes_, block.size());
   const ssize_t written =
-      fits ? ::pwrite(fd_, block.data(), block.size(), static_cast<off_t>(file_bytes_)) : 0;
+      fits ? ::pwrite(*fd_, block.data(), block.size(), static_cast<off_t>(file_bytes_)) : 0;
   if (written < 0) return refuse_errno(kExitIo, spool_directory());
   if (written < std::ssize(block)) return refuse(kExitLimit, spool_directory() + ": not enough space");
   return {};
@@ -113,7 +113,7 @@ Outcome<std::string> Spool::read_file(std::uint64_t offset, std::size_t bytes) {
   const std::size_t wanted =
       reads_ahead ? std::min<std::uint64_t>(kSpoolReadAheadBytes, file_bytes_ - offset) : bytes;
   static const std::string name = "a temporary file";
-  TRY_ASSIGN(std::string found, raft::read_at(fd_, offset, wanted, name));
+  TRY_ASSIGN(std::string found, raft::read_at(*fd_, offset, wanted, name));
   if (found.size() < wanted) return refuse(kExitIo, name + " in " + spool_directory() + " is truncated");
   if (!reads_ahead) return found;
   read_ahead_ = std::move(found);
@@ -122,13 +122,13 @@ Outcome<std::string> Spool::read_file(std::uint64_t offset, std::size_t bytes) {
 }
 
 std::optional<int> Spool::as_file() {
-  if (fd_ < 0) return std::nullopt;
+  if (!fd_) return std::nullopt;
   write_blocks();
-  return blocks_.empty() ? std::optional(fd_) : std::nullopt;
+  return blocks_.empty() ? std::optional(*fd_) : std::nullopt;
 }
 
 void Spool::clear() {
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  fd_.reset();
   size_ = file_bytes_ = read_end_ = read_ahead_offset_ = 0;
   has_room_ = true;
   // Many small contents in a row use the same memory.

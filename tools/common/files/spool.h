@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/descriptor.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -21,9 +22,6 @@ namespace tools {
 class Spool {
  public:
   explicit Spool(std::size_t memory_bytes_max) : memory_bytes_max_(memory_bytes_max) {}
-  ~Spool() { clear(); }
-  Spool(const Spool&) = delete;
-  Spool& operator=(const Spool&) = delete;
 
   /// Returns the offset of `bytes`.
   std::uint64_t append(std::string_view bytes);
@@ -43,7 +41,7 @@ class Spool {
 
   const std::size_t memory_bytes_max_;
   std::uint64_t size_ = 0;
-  int fd_ = -1;
+  raft::Descriptor fd_;
   std::uint64_t file_bytes_ = 0;
   bool has_room_ = true;
   std::deque<std::string> blocks_;  // what follows the file; all but the last are full

@@ -63,22 +63,19 @@ std::string one_line(std::string text) {
 }  // namespace
 
 MemoryFile::MemoryFile(std::string_view text) : fd_(::memfd_create("kvd", MFD_CLOEXEC)) {
-  if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::pwrite(fd_, text.data(), text.size(), 0) != std::ssize(text))
-    ::close(std::exchange(fd_, -1));
-}
-
-MemoryFile::~MemoryFile() {
-  if (fd_ >= 0) ::close(fd_);
+  if (::fchmod(*fd_, S_IRUSR | S_IWUSR) != 0 ||
+      ::pwrite(*fd_, text.data(), text.size(), 0) != std::ssize(text))
+    fd_.reset();
 }
 
 std::string MemoryFile::path() const {
-  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(fd_);
+  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(*fd_);
 }
 
 std::string MemoryFile::text() const {
   struct stat file{};
-  if (::fstat(fd_, &file) != 0) return "";
-  return raft::read_at(fd_, 0, static_cast<std::size_t>(file.st_size), path()).value_or("");
+  if (::fstat(*fd_, &file) != 0) return "";
+  return raft::read_at(*fd_, 0, static_cast<std::size_t>(file.st_size), path()).value_or("");
 }
 
 bool fits_environment(const std::string& value) {

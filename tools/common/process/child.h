@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/descriptor.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
@@ -39,18 +40,15 @@ struct ChildOptions {
 class MemoryFile {
  public:
   explicit MemoryFile(std::string_view text = "");
-  ~MemoryFile();
-  MemoryFile(const MemoryFile&) = delete;
-  MemoryFile& operator=(const MemoryFile&) = delete;
 
   /// Negative if the file could not be created.
-  [[nodiscard]] int fd() const { return fd_; }
+  [[nodiscard]] int fd() const { return *fd_; }
   /// Where other processes find it.
   [[nodiscard]] std::string path() const;
   [[nodiscard]] std::string text() const;
 
  private:
-  int fd_;
+  raft::Descriptor fd_;
 };
 
 /// Whether a value can be passed in an environment variable: it has no NUL bytes, and does not exceed the

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/descriptor.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/terminal_guard.h"
@@ -74,7 +75,7 @@ class TerminalScreen {
         sigaddset(&caught, number);
     }
     pthread_sigmask(SIG_BLOCK, &caught, &signals_before_);
-    signals_ = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
+    signals_.reset(signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK));
     if (has_keys_) {
       termios settings = settings_before_;
       settings.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO | ISIG);
@@ -86,7 +87,6 @@ class TerminalScreen {
   ~TerminalScreen() {
     out_ << kLeave << std::flush;
     if (has_keys_) tcsetattr(STDIN_FILENO, TCSANOW, &settings_before_);
-    close(signals_);
     pthread_sigmask(SIG_SETMASK, &signals_before_, nullptr);
   }
   TerminalScreen(const TerminalScreen&) = delete;
@@ -108,10 +108,10 @@ class TerminalScreen {
     for (;;) {
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(time - std::chrono::steady_clock::now());
       if (left.count() <= 0) return Event::kTime;
-      std::array<pollfd, 2> sources = {{{signals_, POLLIN, 0}, {has_keys_ ? STDIN_FILENO : -1, POLLIN, 0}}};
+      std::array<pollfd, 2> sources = {{{*signals_, POLLIN, 0}, {has_keys_ ? STDIN_FILENO : -1, POLLIN, 0}}};
       poll(sources.data(), sources.size(), static_cast<int>(std::min<std::int64_t>(left.count(), 60000)));
       signalfd_siginfo caught{};
-      if (sources[0].revents != 0 && read(signals_, &caught, sizeof(caught)) == sizeof(caught)) {
+      if (sources[0].revents != 0 && read(*signals_, &caught, sizeof(caught)) == sizeof(caught)) {
         if (caught.ssi_signo == SIGWINCH) return Event::kResized;
         raise(static_cast<int>(caught.ssi_signo));  // stays pending while it is blocked
         return Event::kQuit;
@@ -129,7 +129,7 @@ class TerminalScreen {
   termios settings_before_{};
   const bool has_keys_;  // its initializer fills settings_before_
   sigset_t signals_before_{};
-  int signals_ = -1;  // a signalfd
+  raft::Descriptor signals_;  // a signalfd
 };
 
 constexpr std::size_t kPrefixesShown = 10;

@@ -11,6 +11,7 @@
 #include <fstream>
 
 #include "libraft/base/checksum.h"
+#include "libraft/base/descriptor.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/system_error.h"
 #include "libraft/base/text_record.h"
@@ -37,12 +38,12 @@ raft::Result<void> write_note(const std::string& path, const std::vector<std::ui
 raft::Result<void> write_text_note(const std::string& path, std::string_view text) {
   const std::string partial = path + ".new";
   ::unlink(partial.c_str());
-  const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return raft::fail(raft::system_error(partial, errno));
+  raft::Descriptor file(::open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (!file) return raft::fail(raft::system_error(partial, errno));
   // The member must be able to read what a tool has written as root.
-  ::fchmod(fd, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
-  const bool written = raft::write_all(fd, text);
-  if (::close(fd) == 0 && written && std::rename(partial.c_str(), path.c_str()) == 0) return {};
+  ::fchmod(*file, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
+  if (raft::write_all(*file, text) && file.close() && std::rename(partial.c_str(), path.c_str()) == 0)
+    return {};
   return raft::fail(raft::system_error(path, errno));
 }
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "libkv/backup/catalog.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace kv {
 class KvStateMachine;

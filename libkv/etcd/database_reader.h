@@ -9,7 +9,7 @@
 #include "libkv/export.h"
 #include "libkv/mvcc/revision.h"
 #include "libraft/base/result.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace kv {
 

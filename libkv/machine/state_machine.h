@@ -23,8 +23,8 @@
 #include "libkv/session/session_limits.h"
 #include "libraft/base/result.h"
 #include "libraft/core/membership.h"
+#include "libraft/core/snapshot.h"
 #include "libraft/core/types.h"
-#include "libraft/node/snapshot.h"
 
 namespace leveldb {
 class Env;

@@ -16,7 +16,7 @@
 #include "libkv/server/server.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/disk/disk_env.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 
 namespace kv::member {
 

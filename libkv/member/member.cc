@@ -41,7 +41,7 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/space.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 
 namespace kv::member {
 namespace {

@@ -26,7 +26,7 @@
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
-#include "libraft/node/driver.h"
+#include "libraft/replica/driver.h"
 
 namespace kv {
 namespace {

@@ -23,7 +23,7 @@
 #include "libraft/log/log_store.h"
 #include "libraft/net/counters.h"
 #include "libraft/net/transport.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 
 namespace kv {
 

@@ -6,7 +6,7 @@
 
 #include "libkv/server/applied_batch.h"
 #include "libkv/server/watch_service.h"
-#include "libraft/node/driver.h"
+#include "libraft/replica/driver.h"
 
 namespace kv {
 

@@ -9,7 +9,7 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 #include "libraft/base/worker.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace kv {
 

@@ -14,7 +14,7 @@
 
 #include "libraft/node/member_commands.h"
 #include "libraft/node/node.h"
-#include "libraft/node/state_machine.h"
+#include "libraft/replica/state_machine.h"
 
 namespace leveldb {
 class Env;

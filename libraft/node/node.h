@@ -17,8 +17,8 @@
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 #include "libraft/net/options.h"
-#include "libraft/node/driver.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/driver.h"
+#include "libraft/replica/options.h"
 
 namespace raft {
 

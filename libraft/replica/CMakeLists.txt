@@ -1,4 +1,3 @@
-# The documented headers of this module are in libraft/node: driver.h, options.h, snapshot.h and state_machine.h.
 kvd_module(raft_replica
   SOURCES
     applier.cc

@@ -11,9 +11,9 @@
 
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
-#include "libraft/node/state_machine.h"
 #include "libraft/replica/inbox.h"
 #include "libraft/replica/snapshot_worker.h"
+#include "libraft/replica/state_machine.h"
 
 namespace raft {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libraft/core/types.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 
 namespace raft {
 

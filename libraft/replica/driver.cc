@@ -1,4 +1,4 @@
-#include "libraft/node/driver.h"
+#include "libraft/replica/driver.h"
 
 #include <algorithm>
 #include <chrono>

@@ -9,8 +9,8 @@
 
 #include "libraft/base/queue.h"
 #include "libraft/disk/write_behind.h"
-#include "libraft/node/driver.h"
 #include "libraft/replica/applier.h"
+#include "libraft/replica/driver.h"
 #include "libraft/replica/inbox.h"
 
 namespace raft {

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "libraft/core/snapshot.h"
 #include "libraft/core/types.h"
-#include "libraft/node/snapshot.h"
 #include "libraft/replica/outbox.h"
 
 namespace raft {

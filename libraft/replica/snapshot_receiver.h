@@ -9,7 +9,7 @@
 
 #include "libraft/core/event.h"
 #include "libraft/core/status.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 #include "libraft/replica/snapshot_jobs.h"
 
 namespace raft {

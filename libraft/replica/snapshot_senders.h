@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "libraft/core/event.h"
-#include "libraft/node/options.h"
 #include "libraft/replica/compaction_policy.h"
+#include "libraft/replica/options.h"
 #include "libraft/replica/snapshot_jobs.h"
 
 namespace raft {

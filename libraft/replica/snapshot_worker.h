@@ -6,8 +6,8 @@
 #include <mutex>
 #include <optional>
 
-#include "libraft/node/state_machine.h"
 #include "libraft/replica/snapshot_jobs.h"
+#include "libraft/replica/state_machine.h"
 
 namespace raft {
 

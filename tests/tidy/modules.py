@@ -55,11 +55,6 @@ CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "
 CORE_TYPES_ONLY = ("libraft/disk", "libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
 # Only these starts may include what converts the data of older releases.
 STARTS = {"libkv/member/member.cc", "libkv/member/participant.cc", "libraft/node/node_participant.cc"}
-# Documented headers, whose paths cannot change, and the module that they count as.
-INTERFACE_HEADERS = {
-    "libraft/node/snapshot.h": "libraft/core",
-    **{f"libraft/node/{name}.h": "libraft/replica" for name in ("driver", "options", "state_machine")},
-}
 # Defines the macro that marks the exports of a library. All modules of the library may include it.
 EXPORT = "export.h"
 # External libraries: the beginning of their includes, and the target that must be linked.
@@ -93,8 +88,6 @@ LINKS = re.compile(r"\bkvd_(?:module|tool)\s*\(\s*(\w+)(.*?)\)", re.DOTALL)
 
 def module_of(path: str) -> str | None:
     """Returns the module that contains a file: the longest match."""
-    if path in INTERFACE_HEADERS:
-        return INTERFACE_HEADERS[path]
     found = [module for module in MODULES if path.startswith(module + "/")]
     return max(found, key=len) if found else None
 

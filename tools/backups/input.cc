@@ -16,7 +16,7 @@
 #include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/durable_file.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/current_member.h"
 #include "tools/backups/place.h"

@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "libraft/base/result.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace leveldb {
 class Env;

@@ -7,7 +7,7 @@
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
 #include "libraft/base/result.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace kv {
 

@@ -12,9 +12,9 @@
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/snapshot/copy/copied_history.h"
 #include "libkv/snapshot/state_sink.h"
+#include "libraft/core/snapshot.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/space.h"
-#include "libraft/node/snapshot.h"
 
 namespace kv {
 

@@ -32,7 +32,7 @@
 #include "libkv/server/server.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libraft/cluster/membership_manager.h"
-#include "libraft/node/driver.h"
+#include "libraft/replica/driver.h"
 #include "libraft/replica/proposed_writes.h"
 
 namespace kv {

@@ -6,7 +6,7 @@
 
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/base/result.h"
-#include "libraft/node/snapshot.h"
+#include "libraft/core/snapshot.h"
 
 namespace kv {
 

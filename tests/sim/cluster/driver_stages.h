@@ -1,4 +1,4 @@
-// The work of the threads of a driver (libraft/node/driver.h), one batch at a time.
+// The work of the threads of a driver (libraft/replica/driver.h), one batch at a time.
 #pragma once
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 
 #include "libkv/machine/command_version.h"
 #include "libkv/session/session_limits.h"
-#include "libraft/node/options.h"
+#include "libraft/replica/options.h"
 #include "tests/sim/cluster/event_queue.h"
 
 namespace sim {

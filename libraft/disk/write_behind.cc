@@ -55,6 +55,10 @@ bool WriteBehind::is_due() const {
   return !chores_.empty() || (!writes_.empty() && writes_.front().index <= logged_.load());
 }
 
+bool WriteBehind::is_out_of_time() const {
+  return closes_at_ && std::chrono::steady_clock::now() >= *closes_at_;
+}
+
 bool WriteBehind::has_work() const {
   const std::lock_guard lock(mutex_);
   return is_due();
@@ -67,20 +71,20 @@ bool WriteBehind::awaits_log() const {
 
 bool WriteBehind::await_work() {
   std::unique_lock lock(mutex_);
-  has_work_.wait(lock, [this] { return is_closed_ || is_due(); });
-  if (is_due()) return true;
-  is_closed_ = false;  // the state machine may get another driver
+  has_work_.wait(lock, [this] { return closes_at_ || is_due(); });
+  if (is_due() && !is_out_of_time()) return true;
+  closes_at_.reset();  // the state machine may get another driver
   return false;
 }
 
 /// The later writes wait as if the log lacked their entries, until the set_log() of another driver. Without
 /// one, the files stay as a crash would leave them, and the next start applies these entries again.
-void WriteBehind::close() {
+void WriteBehind::close(std::chrono::milliseconds limit) {
   const std::lock_guard lock(mutex_);
   auto last = std::ranges::upper_bound(writes_, done_.load() + kClosingBytesMax, {}, &Waiting::end);
   if (last != writes_.begin()) --last;
   if (last != writes_.end()) logged_ = std::min(logged_.load(), last->index);
-  is_closed_ = true;
+  closes_at_ = std::chrono::steady_clock::now() + limit;
   has_work_.notify_one();
 }
 
@@ -88,6 +92,7 @@ void WriteBehind::close() {
 Result<void> WriteBehind::write_logged() {
   std::unique_lock lock(mutex_);
   for (std::size_t left = writes_.size(); left > 0 && writes_.front().index <= logged_.load(); --left) {
+    if (is_out_of_time()) break;
     Write write = std::exchange(writes_.front().write, nullptr);
     lock.unlock();
     RETURN_IF_ERROR(write());
@@ -103,7 +108,7 @@ Result<void> WriteBehind::write_logged() {
 Result<void> WriteBehind::work() {
   RETURN_IF_ERROR(write_logged());
   std::unique_lock lock(mutex_);
-  if (chores_.empty()) return {};
+  if (chores_.empty() || is_out_of_time()) return {};
   Chore chore = std::move(chores_.front());
   chores_.pop_front();
   lock.unlock();

@@ -13,12 +13,14 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
+#include <optional>
 
 #include "libraft/base/result.h"
 #include "libraft/core/types.h"
@@ -64,7 +66,9 @@ class RAFT_EXPORT WriteBehind {
   /// Makes the writes whose entries the log has, and then one step of a chore. An error is final. Thread:
   /// one.
   [[nodiscard]] Result<void> work();
-  void close();
+  /// Ends the work for a stop. Only the first megabytes of the waiting writes are still made, and no write or
+  /// step of a chore begins later than `limit` from now.
+  void close(std::chrono::milliseconds limit = std::chrono::seconds(2));
 
   /// The last entry whose effects are in the files. They need not be synced.
   [[nodiscard]] Index stored() const { return stored_.load(); }
@@ -91,7 +95,9 @@ class RAFT_EXPORT WriteBehind {
     Write write;
   };
 
-  [[nodiscard]] bool is_due() const;  // requires mutex_
+  // These two require mutex_.
+  [[nodiscard]] bool is_due() const;
+  [[nodiscard]] bool is_out_of_time() const;
   [[nodiscard]] Result<void> write_logged();
 
   std::atomic<Index> logged_ = Index(UINT64_MAX);
@@ -105,7 +111,7 @@ class RAFT_EXPORT WriteBehind {
   std::condition_variable has_work_;
   std::deque<Waiting> writes_;  // the first one stays while it is being made
   std::deque<Chore> chores_;    // whose turn has come
-  bool is_closed_ = false;
+  std::optional<std::chrono::steady_clock::time_point> closes_at_;  // set by close()
 };
 
 }  // namespace raft

@@ -67,6 +67,20 @@ TEST_F(WriteBehindTest, AStopMakesOnlyTheFirstMegabytesOfTheWrites) {
   EXPECT_FALSE(writes_.is_empty());
 }
 
+TEST_F(WriteBehindTest, AStopBeginsNoWriteAndNoChoreAfterItsTimeLimit) {
+  writes_.add_chore([] { return Result<bool>(true); });  // never ends
+  add(6);
+  writes_.add(Index(7), 1, [this] {
+    writes_.close(std::chrono::milliseconds(0));
+    return Result<void>();
+  });
+  add(8);
+  writes_.set_log(Index(8), true);
+  while (writes_.await_work()) ASSERT_TRUE(writes_.work());
+  EXPECT_EQ(made_, "6");
+  EXPECT_EQ(writes_.stored(), Index(7));
+}
+
 TEST_F(WriteBehindTest, ASecondDriverMakesTheWritesThatAStopHasLeft) {
   for (const std::uint64_t index : {6U, 7U, 8U, 9U}) add(index, 3U << 20U);
   writes_.set_log(Index(9), true);

@@ -12,6 +12,12 @@
 #include "libraft/node/node_run.h"
 
 namespace raft {
+namespace {
+
+/// A longer timeout, such as milliseconds::max(), is shortened to this, so that deadlines do not overflow.
+constexpr std::chrono::milliseconds kRequestTimeoutMax = std::chrono::years(10);
+
+}  // namespace
 
 /// Maintains one run after the other: a repair needs a new start. Thread-safe.
 struct Node::Impl final {
@@ -103,6 +109,7 @@ std::vector<MemberInfo> Node::Impl::members() const {
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
   options.directory = anchored(options.directory);
+  options.request_timeout = std::clamp(options.request_timeout, {}, kRequestTimeoutMax);
   auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), state));
   RETURN_IF_ERROR(node->impl_->start());
   return node;

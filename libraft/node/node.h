@@ -50,7 +50,7 @@ struct NodeOptions {
   std::vector<PeerAddress> members;
   std::string directory;         ///< the data directory of this member; created if it does not exist
   std::uint64_t cluster_id = 1;  ///< members with different cluster IDs refuse to connect to each other
-  /// Time after which a command or read that is not completed fails with kTimeout.
+  /// Time after which a command or read that is not completed fails with kTimeout. Must be positive.
   std::chrono::milliseconds request_timeout{5000};
   /// TLS between the members; if empty, they use plain TCP, which is safe only in a trusted network.
   std::optional<TlsOptions> tls;

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "libraft/base/check.h"
+#include "libraft/base/format.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/disk_env.h"
@@ -63,12 +64,14 @@ Result<void> check_node_options(const NodeOptions& options) {
   for (const PeerAddress& member : members) {
     if (member.id == NodeId() || member.endpoints.empty())
       return invalid("each of `members` needs an ID other than 0, and an endpoint");
+    if (std::ranges::count(members, member.id, &PeerAddress::id) > 1)
+      return invalid(formatted("`members` lists the ID {} more than once", member.id));
     if (member.id != options.self)
       RETURN_IF_ERROR(parse_urls(comma_list(member_at(member, false).peer_urls)));
   }
   if (options.directory.empty()) return invalid("`directory` must be set");
-  if (const auto faults = options.replica.core.validate(); !faults.empty()) return invalid(faults.front());
-  return {};
+  if (options.request_timeout.count() <= 0) return invalid("`request_timeout` must be positive");
+  return check_options(options.replica);
 }
 
 /// The key of each member is NodeOptions::cluster_id, so that no node joins a cluster with another one.

@@ -4,6 +4,7 @@ kvd_module(raft_replica
     compaction_policy.cc
     driver.cc
     inbox.cc
+    options.cc
     proposed_writes.cc
     replica.cc
     snapshot_receiver.cc

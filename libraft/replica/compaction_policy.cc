@@ -20,6 +20,11 @@ constexpr std::uint64_t kShortageTicks = 1000;
 /// If room is short, a compaction leaves this part of it filled.
 constexpr std::uint64_t kKeptRoomDivisor = 4;
 
+/// At least 1, or a member with a tiny limit would sync its state again and again while it is idle.
+std::uint64_t growth_for(std::uint64_t limit) {
+  return std::max<std::uint64_t>(limit / kGrowthDivisor, 1);
+}
+
 }  // namespace
 
 CompactionPolicy::CompactionPolicy(const CompactionOptions& options, Index base, Index applied,
@@ -32,7 +37,7 @@ void CompactionPolicy::add_entries(Index last, std::size_t bytes) {
   bytes_ += bytes;
   const Index before = pieces_.size() < 2 ? base_ : pieces_[pieces_.size() - 2].last;
   const bool full = pieces_.empty() || pieces_.back().bytes >= kPieceBytesMax ||
-                    pieces_.back().last - before >= std::min(kPieceEntries, options_.keep_entries + 1);
+                    pieces_.back().last - before > std::min(kPieceEntries - 1, options_.keep_entries);
   if (full) pieces_.push_back({last, 0});
   pieces_.back().last = last;
   pieces_.back().bytes += bytes;
@@ -47,8 +52,8 @@ void CompactionPolicy::set_room(std::uint64_t bytes, std::uint32_t ticks) {
 bool CompactionPolicy::is_due(Index applied) {
   if (sync_requested_ || applied <= base_) return false;
   const bool above_limits = applied - base_ >= options_.entries || bytes_ >= options_.bytes;
-  const bool has_grown = applied >= compacted_at_ + options_.entries / kGrowthDivisor ||
-                         bytes_ >= bytes_after_compaction_ + options_.bytes / kGrowthDivisor;
+  const bool has_grown = applied >= compacted_at_ + growth_for(options_.entries) ||
+                         bytes_ >= bytes_after_compaction_ + growth_for(options_.bytes);
   sync_requested_ = (above_limits && has_grown) ||
                     (lacks_room() && (grew_without_room_ || ticks_without_room_ >= kShortageTicks));
   return sync_requested_;
@@ -87,7 +92,7 @@ std::optional<Index> CompactionPolicy::compact(Index synced, const std::optional
   }
   new_base = std::min(new_base, synced);
   const bool keeps_needed = needed && needed->after >= base_ &&
-                            bytes_ < std::max(kNeededBytesFactor * options_.bytes, needed->snapshot_bytes);
+                            (bytes_ / kNeededBytesFactor < options_.bytes || bytes_ < needed->snapshot_bytes);
   if (keeps_needed) new_base = std::min(new_base, needed->after);
   if (retained && retained->after >= base_ && bytes_ < retained->bytes_max)
     new_base = std::min(new_base, retained->after);

@@ -22,7 +22,7 @@ void Inbox::wake() {
 
 void Inbox::receive(NodeId from, std::vector<Message> messages) {
   add([&](ReplicaInput& input) {
-    if (messages_ + messages.size() > items_max_) return;
+    if (messages_ > 0 && messages_ + messages.size() > items_max_) return;
     messages_ += messages.size();
     input.messages.emplace_back(from, std::move(messages));
   });

@@ -40,7 +40,8 @@ class Inbox final : public WakeableQueue {
   }
   [[nodiscard]] bool read(std::uint64_t ticket) { return add_request(input_.read_tickets, ticket); }
   [[nodiscard]] bool read_for(ForwardedRead read) { return add_request(input_.forwarded_reads, read); }
-  /// Messages beyond the limit are dropped. Raft tolerates lost messages.
+  /// Messages beyond the limit are dropped, which Raft tolerates. The first batch of a step is always taken,
+  /// so that a small limit does not cut the member off.
   void receive(NodeId from, std::vector<Message> messages);
   /// Lets `change` add to the input, with the lock held and without a limit, and wakes the raft thread.
   template <class Change>

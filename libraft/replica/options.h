@@ -5,8 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "libraft/base/result.h"
 #include "libraft/core/options.h"
 #include "libraft/core/types.h"
+#include "libraft/export.h"
 
 namespace raft {
 
@@ -55,7 +57,7 @@ struct ReplicaOptions {
   /// The seed for election timeouts, and the first ID of read requests and snapshot transfers. It must be
   /// different at every start of this member.
   std::uint64_t seed = 0;
-  /// The length of a tick. Timeouts are multiples of it.
+  /// The length of a tick. Timeouts are multiples of it. From 1 ms to an hour.
   std::chrono::milliseconds tick{10};
   /// Maximum number of proposals that wait for a leader. Further ones are dropped, and their clients time
   /// out.
@@ -75,5 +77,9 @@ struct ReplicaOptions {
   /// Maximum number of proposals that wait for the raft thread, and likewise of reads and of messages.
   std::size_t inbox_items_max = 262144;
 };
+
+/// Returns kInvalidArgument, with the name of the option and its limit, if a replica cannot work with one of
+/// the values. Driver::start and Node::start call it.
+RAFT_EXPORT Result<void> check_options(const ReplicaOptions& options);
 
 }  // namespace raft

@@ -38,8 +38,7 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
   const LogState& found = log.initial_state();
   if (state.last.index != Index() || found.base.index == Index()) state_sources.clear();
   if (!state_sources.empty()) state.last = found.base;
-  for (const std::string& fault : options.core.validate())
-    return fail(ErrorCode::kInvalidArgument, "raft options", fault);
+  RETURN_IF_ERROR(check_options(options));
   if (state.last.index < found.base.index || state.last.index > found.last) {
     return fail(mismatch_error(state, found));
   }

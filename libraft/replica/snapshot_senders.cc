@@ -151,8 +151,8 @@ void SnapshotSenders::tick(SnapshotOutput& output) {
   ++tick_;
   std::vector<TransferId> timed_out;
   for (auto& [peer, transfer] : transfers_) {
-    transfer.credit_bytes = std::min(transfer.credit_bytes + options_.bytes_per_tick,
-                                     std::max(options_.bytes_per_tick, options_.chunk_bytes));
+    const std::size_t credit_max = std::max(options_.bytes_per_tick, options_.chunk_bytes);
+    transfer.credit_bytes += std::min(options_.bytes_per_tick, credit_max - transfer.credit_bytes);
     if (++transfer.silent_ticks >= options_.give_up_ticks) {
       timed_out.push_back(transfer.id);
       continue;

@@ -1,10 +1,10 @@
-# The documented headers of this module are in libraft/node: driver.h, options.h, snapshot.h and state_machine.h.
 kvd_module(raft_replica
   SOURCES
     applier.cc
     compaction_policy.cc
     driver.cc
     inbox.cc
+    options.cc
     proposed_writes.cc
     replica.cc
     snapshot_receiver.cc

@@ -1,9 +1,10 @@
 kvd_module(raft_node
   SOURCES
     member_commands.cc
-    memory_state_machine.cc
     node.cc
     node_directory.cc
     node_participant.cc
     node_run.cc
+    node_state_machine.cc
+    state_file.cc
   LINKS raft_cluster raft_legacy raft_replica)

@@ -9,6 +9,7 @@
 #include "libraft/base/thread.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/directory/machine_files.h"
+#include "libraft/node/callback_scope.h"
 #include "libraft/node/node_run.h"
 
 namespace raft {
@@ -17,6 +18,26 @@ namespace {
 /// A longer timeout, such as milliseconds::max(), is shortened to this, so that deadlines do not overflow.
 constexpr std::chrono::milliseconds kRequestTimeoutMax = std::chrono::years(10);
 
+Result<void> check_may_wait() {
+  if (!CallbackScope::is_active()) return {};
+  return fail(ErrorCode::kInvalidArgument, "raft",
+              "a callback must not wait for a node; use the method that takes a callback, or another thread");
+}
+
+/// Makes `callback` run in a CallbackScope.
+template <class... Arguments>
+void add_scope(std::function<void(Arguments...)>& callback) {
+  if (!callback) return;
+  callback = [inner = std::move(callback)](Arguments... arguments) {
+    const CallbackScope scope;
+    inner(arguments...);
+  };
+}
+
+Error restart_error() {
+  return {ErrorCode::kUnavailable, "raft", "the node restarts to repair its files"};
+}
+
 }  // namespace
 
 /// Maintains one run after the other: a repair needs a new start. Thread-safe.
@@ -24,42 +45,82 @@ struct Node::Impl final {
   /// A run is not destroyed while a call has borrowed it. Between two runs, there is only an error.
   using Loan = Result<std::shared_ptr<NodeRun>>;
 
-  Impl(NodeOptions options, MemoryState& state) : options_(std::move(options)), state_(state) {}
+  static Result<std::unique_ptr<Node>> start_node(NodeOptions options, ProgramState state);
+  Impl(NodeOptions options, ProgramState state) : options_(std::move(options)), state_(std::move(state)) {}
 
-  Result<void> start();
+  void request_stop() { stop_source_.request_stop(); }
   void stop();
   Loan borrow() const {
     const std::lock_guard lock(mutex_);
     return loan_;
   }
+  /// For a request with a callback. If there is no run for it, takes `done`, and returns null.
+  std::shared_ptr<NodeRun> borrow_for(Done& done);
   [[nodiscard]] std::vector<MemberInfo> members() const;
   [[nodiscard]] Driver& driver() const { return *driver_; }
 
  private:
+  Result<void> start();
   Result<void> begin_run();
   Result<void> restart();
   void maintain(const std::stop_token& stop);
-  void offer(Loan loan) {
-    const std::lock_guard lock(mutex_);
-    loan_ = std::move(loan);
-  }
+  void offer(Loan loan);
 
   const NodeOptions options_;
-  MemoryState& state_;
+  const ProgramState state_;
   const std::shared_ptr<Driver> driver_ = NodeParticipant::make_driver();
   std::unique_ptr<NodeRun> run_;
   std::future<void> is_returned_;  // ready when the last loan of run_ has ended
-  mutable std::mutex mutex_;       // guards the following two members
+  mutable std::mutex mutex_;       // guards the following four members
   Loan loan_;
+  bool is_restarting_ = false;
+  std::vector<Done> parked_;              // see borrow_for()
   std::vector<MemberInfo> last_members_;  // of the previous run
   std::mutex stop_mutex_;                 // held while the threads are joined
   std::jthread maintainer_;
+  std::stop_source stop_source_{std::nostopstate};  // of that thread, which a callback must not touch
 };
+
+Result<std::unique_ptr<Node>> Node::Impl::start_node(NodeOptions options, ProgramState state) {
+  options.directory = anchored(options.directory);
+  options.request_timeout = std::clamp(options.request_timeout, {}, kRequestTimeoutMax);
+  add_scope(options.log);
+  add_scope(options.failed);
+  auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), std::move(state)));
+  RETURN_IF_ERROR(node->impl_->start());
+  return node;
+}
+
+/// During a restart, a request from a callback fails only when that is over. A callback that tries again
+/// after each error would otherwise keep the thread that has to restart the node.
+std::shared_ptr<NodeRun> Node::Impl::borrow_for(Done& done) {
+  if (!done) done = [](const Result<std::string>&) {};
+  std::unique_lock lock(mutex_);
+  if (CallbackScope::is_active() && (loan_ ? (*loan_)->ends_for_repair() : is_restarting_)) {
+    parked_.push_back(std::move(done));
+    return nullptr;
+  }
+  if (loan_) return *loan_;
+  const Error why = loan_.error();
+  lock.unlock();
+  CallbackScope::complete(std::move(done), fail(why));
+  return nullptr;
+}
+
+void Node::Impl::offer(Loan loan) {
+  std::unique_lock lock(mutex_);
+  loan_ = std::move(loan);
+  is_restarting_ = false;
+  std::vector<Done> parked = std::exchange(parked_, {});
+  lock.unlock();
+  for (Done& done : parked) CallbackScope::complete(std::move(done), fail(restart_error()));
+}
 
 Result<void> Node::Impl::start() {
   RETURN_IF_ERROR(begin_run());
   ASSIGN_OR_RETURN(maintainer_,
                    start_thread("raft-member", [this](const std::stop_token& stop) { maintain(stop); }));
+  stop_source_ = maintainer_.get_stop_source();
   return {};
 }
 
@@ -77,7 +138,8 @@ Result<void> Node::Impl::restart() {
   {
     const std::lock_guard lock(mutex_);
     last_members_ = run_->known_members();
-    loan_ = fail(ErrorCode::kUnavailable, "raft", "the node restarts to repair its files");
+    loan_ = fail(restart_error());
+    is_restarting_ = true;
   }
   is_returned_.wait();
   run_.reset();
@@ -93,6 +155,7 @@ void Node::Impl::maintain(const std::stop_token& stop) {
     if (options_.failed) options_.failed(restarted.error());
     return;
   }
+  if (stop.stop_requested()) run_->stop();
 }
 
 void Node::Impl::stop() {
@@ -108,50 +171,51 @@ std::vector<MemberInfo> Node::Impl::members() const {
 }
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
-  options.directory = anchored(options.directory);
-  options.request_timeout = std::clamp(options.request_timeout, {}, kRequestTimeoutMax);
-  auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), state));
-  RETURN_IF_ERROR(node->impl_->start());
-  return node;
+  return Impl::start_node(std::move(options), state);
+}
+
+Result<std::unique_ptr<Node>> Node::start(NodeOptions options, DiskState& state) {
+  return Impl::start_node(std::move(options), state);
 }
 
 Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Node::~Node() {
-  stop();
+  impl_->stop();
 }
 
 void Node::propose(std::string_view command, Done done) {
-  if (!done) done = [](const Result<std::string>&) {};
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
-    return done(fail(ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"));
+    const Error why{ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"};
+    if (done) CallbackScope::complete(std::move(done), fail(why));
+    return;
   }
-  const auto run = impl_->borrow();
-  if (!run) return done(fail(run.error()));
-  (*run)->wake_if_idle();
-  (*run)->propose_command(command, std::move(done));
+  const auto run = impl_->borrow_for(done);
+  if (!run) return;
+  run->wake_if_idle();
+  run->propose_command(command, std::move(done));
 }
 
 Result<std::string> Node::propose(std::string_view command) {
+  RETURN_IF_ERROR(check_may_wait());
   ASSIGN_OR_RETURN(const auto run, impl_->borrow());  // this thread may step its replica
   return wait_for_result([&](Done done) { propose(command, std::move(done)); });
 }
 
 Result<void> Node::read(const std::function<void()>& reader) {
+  RETURN_IF_ERROR(check_may_wait());
   ASSIGN_OR_RETURN(const auto run, impl_->borrow());
+  const auto deadline = NodeRun::Clock::now() + run->options().request_timeout;
   RETURN_IF_ERROR(wait_for_result([&](Done done) { run->request_read(std::move(done)); }));
-  run->machine().read(reader);
-  return {};
+  return run->machine().read(reader, deadline);
 }
 
 void Node::read(std::function<std::string()> reader, Done done) {
-  if (!done) done = [](const Result<std::string>&) {};
-  const auto run = impl_->borrow();
-  if (!run) return done(fail(run.error()));
-  (*run)->read_state(std::move(reader), std::move(done));
+  if (const auto run = impl_->borrow_for(done)) run->read_state(std::move(reader), std::move(done));
 }
 
 Result<void> Node::add_member(const PeerAddress& member) {
+  RETURN_IF_ERROR(check_may_wait());
   // Nodes that join later could not start with an address that is not valid.
   const std::vector<std::string> urls = member_at(member, false).peer_urls;
   for (const std::string& url : urls) RETURN_IF_ERROR(parse_url(url));
@@ -167,6 +231,7 @@ Result<void> Node::add_member(const PeerAddress& member) {
 }
 
 Result<void> Node::remove_member(NodeId id) {
+  RETURN_IF_ERROR(check_may_wait());
   ASSIGN_OR_RETURN(const auto run, impl_->borrow());
   return run->remove(id);
 }
@@ -199,7 +264,7 @@ Driver& Node::driver() {
 }
 
 void Node::stop() {
-  impl_->stop();
+  CallbackScope::is_active() ? impl_->request_stop() : impl_->stop();
 }
 
 }  // namespace raft

@@ -1,6 +1,5 @@
-// A member of a cluster in one object, with the log, network, threads and snapshots for a state in memory.
-// Programs that use libraft start here. If the state does not fit into memory, implement StateMachine
-// (state_machine.h) and start a Driver (driver.h) instead.
+// A member of a cluster in one object, with the log, the network, threads, snapshots and membership. Programs
+// that use libraft start here, and implement a MemoryState or a DiskState.
 #pragma once
 
 #include <chrono>
@@ -22,24 +21,74 @@
 
 namespace raft {
 
-/// The replicated state, which the program implements. All members apply the same commands in the same order,
-/// so `apply` must depend on nothing but the state and the command: no clock, no random numbers. Thread: the
-/// node calls one method at a time. The methods must not throw or call the node.
+/// A replicated state that fits into memory. The node stores it. All members apply the same commands in the
+/// same order, so `apply` must depend on nothing but the state and the command: no clock, no random numbers.
+/// Thread: the node calls one method at a time. The methods must not throw or call the node.
 class MemoryState {
  public:
   virtual ~MemoryState() = default;
 
   /// Applies a committed command. Node::propose returns the result on the member that proposed the command.
   virtual std::string apply(std::string_view command) = 0;
-  /// Returns the whole state, to be written to the disk and sent to members that have fallen behind. At most
-  /// kStateBytesMax bytes. Commands and reads wait during this call, but not while the result is written.
+  /// Returns the whole state, to be written to the disk and sent to members that have fallen behind.
+  /// Commands and reads wait during this call, but not while the result is written.
   [[nodiscard]] virtual std::string save() const = 0;
   /// Replaces the state with one that `save` has returned.
   [[nodiscard]] virtual Result<void> load(std::string_view saved) = 0;
 };
 
-/// The maximum size of the state in bytes.
+/// The largest MemoryState, in bytes, that a member with libraft 0.7 or older accepts. Later ones have no
+/// limit.
 inline constexpr std::size_t kStateBytesMax = 1U << 30U;
+
+/// A replicated state that the program stores itself, for example in a database. As in a MemoryState, the
+/// effect of a command must depend on nothing but the state, the command and its index.
+///
+/// The state must store the index of a command atomically with its effects. It need not sync them: a crash
+/// may take it back to any earlier command since the last sync(), and the node then applies the later ones
+/// again. An error of any method but save() stops the member, so return the refusal of a command as its
+/// result. Thread: the node calls one method at a time, except as described for Records and writes_behind().
+/// The methods must not throw or call the node.
+class DiskState {
+ public:
+  /// Returns the next record of a snapshot, or nothing after the last one. A record is any string that fits
+  /// into memory, such as a row. The receiver gets the same records in the same order.
+  using Records = std::move_only_function<Result<std::optional<std::string>>()>;
+
+  /// What is still to be done to store a batch of commands.
+  struct Batch {
+    std::function<Result<void>()> write;  ///< stores their effects and the last index atomically; may be null
+    std::uint64_t bytes = 0;              ///< the memory that `write` holds; only for writes_behind()
+  };
+
+  virtual ~DiskState() = default;
+
+  /// Returns the last index that was stored with a command or by load(); 0 for a new state.
+  [[nodiscard]] virtual Result<Index> last_stored() = 0;
+  /// Applies a committed command. Node::propose returns the result on the member that proposed the command.
+  /// The indexes increase, but have gaps.
+  [[nodiscard]] virtual Result<std::string> apply(Index index, std::string_view command) = 0;
+  /// Called after each batch of commands, which may be empty, before their results are returned. A state that
+  /// does not store each command in apply() can store all of them together here.
+  [[nodiscard]] virtual Batch end_batch() { return {}; }
+  /// Makes everything durable that was stored. The node then removes these commands from its log.
+  [[nodiscard]] virtual Result<void> sync() = 0;
+  /// Returns the state that is stored now, for a member that has fallen behind. The records are read later,
+  /// on another thread and beside all other methods, and must not show later changes. Use a snapshot or a
+  /// read transaction of the database. Several may be open at once.
+  [[nodiscard]] virtual Result<Records> save() = 0;
+  /// Replaces the whole state with the records of another member's save(), and stores `index` as its last
+  /// one. This need not be atomic: after a crash, the node calls it again before any other method.
+  [[nodiscard]] virtual Result<void> load(Index index, Records records) = 0;
+
+  /// Return true so that a slow disk of this member does not delay its clients
+  /// (libraft/README.md#applying-ahead-of-a-slow-disk). apply() must then change only memory, where later
+  /// commands and readers find its effects, and leave all writes to Batch::write. The node makes these later
+  /// and in order. They, last_stored(), sync() and save() run one at a time, but beside apply(), end_batch()
+  /// and readers. load() drops the writes that wait. So may a stop, after which the next start needs a
+  /// state that has only what was stored.
+  [[nodiscard]] virtual bool writes_behind() const { return false; }
+};
 
 struct NodeOptions {
   NodeId self;  ///< this member, which must be one of `members`
@@ -69,12 +118,13 @@ struct NodeOptions {
   std::size_t bootstrap_expect = 0;
 };
 
-/// Thread: all methods may be called from any thread, except from the callbacks, which run on threads of the
-/// node, or on one that is calling it.
+/// Thread: all methods may be called from any thread. Callbacks and readers run on threads of the node, or on
+/// one that is calling it. They may begin further requests with callbacks. A method that waits for a result
+/// fails there with kInvalidArgument, and the node must not be destroyed there.
 class RAFT_EXPORT Node {
  public:
-  /// Called once, with the result of MemoryState::apply or of a reader, or with an error. Must not block, and
-  /// may be null.
+  /// Called once, with the result of the state's `apply` or of a reader, or with an error. Must not block,
+  /// and may be null.
   using Done = std::function<void(Result<std::string> result)>;
 
   /// Loads the state and joins the cluster, without waiting for a leader. `state` must outlive the node. Pass
@@ -87,6 +137,9 @@ class RAFT_EXPORT Node {
   ///
   /// A node repairs damaged files by itself, now or while it runs. Requests may fail or wait meanwhile.
   static Result<std::unique_ptr<Node>> start(NodeOptions options, MemoryState& state);
+  /// The same for a state on disk. The node continues after DiskState::last_stored(). libraft/README.md says
+  /// what it does if only the state or only its directory was lost. All members need the same kind of state.
+  static Result<std::unique_ptr<Node>> start(NodeOptions options, DiskState& state);
   struct Impl;
   explicit Node(std::unique_ptr<Impl> impl);  ///< used by start()
   ~Node();                                    ///< calls stop()
@@ -127,7 +180,8 @@ class RAFT_EXPORT Node {
   /// The current leader, if this member knows it.
   [[nodiscard]] std::optional<NodeId> leader() const;
   /// The driver, for example to get the status or to transfer the leadership. Its status is empty until this
-  /// node belongs to a cluster.
+  /// node belongs to a cluster. Only the node gives it work: its propose(), read() and read_for() return
+  /// false, and its receive() and stop() do nothing.
   [[nodiscard]] Driver& driver();
   /// The ID that the driver and the log lines use for a member; nothing if there is no such member. It
   /// differs from `id` once the member has lost its disk, because Raft must not take it for the one that has
@@ -135,7 +189,7 @@ class RAFT_EXPORT Node {
   [[nodiscard]] std::optional<NodeId> raft_id(NodeId id) const;
 
   /// Leaves the network and stops all threads. Pending commands and reads fail with kCancelled. It may be
-  /// called again.
+  /// called again. In a callback, it only begins the stop, and returns at once.
   void stop();
 
  private:

@@ -106,20 +106,20 @@ NodeEnvironment NodeEnvironment::of_this_machine() {
           .member_list_client = MemberListClient::create};
 }
 
-NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state, NodeEnvironment environment,
+NodeParticipant::NodeParticipant(NodeOptions options, ProgramState state, NodeEnvironment environment,
                                  std::shared_ptr<Driver> driver)
     : Participant(options.log, [](const std::string&) {}),
       options_(std::move(options)),
       environment_(std::move(environment)),
       listed_(members_at(options_.members, options_.tls.has_value())),
-      state_(state),
+      state_(std::move(state)),
       directory_(std::make_shared<NodeDirectory>(
           options_.directory, Identity{options_.cluster_id, options_.self.value()}, environment_.disk)),
       run_(environment_.random()),
       driver_(std::move(driver)) {}
 
 NodeParticipant::~NodeParticipant() {
-  driver_->stop();
+  driver_->stop_threads();
   driver_->adopt(nullptr);
 }
 
@@ -326,17 +326,21 @@ bool NodeParticipant::is_whole() const {
 }
 
 void NodeParticipant::release_requests() {
-  const std::lock_guard lock(held_mutex_);
-  for (const auto& [number, submit] : std::exchange(held_, {})) {
-    if (requests_.contains(number) && !submit(number)) reject(number);
+  std::vector<std::uint64_t> refused;
+  {
+    const std::lock_guard lock(held_mutex_);
+    for (const auto& [number, submit] : std::exchange(held_, {})) {
+      if (requests_.contains(number) && !submit(number)) refused.push_back(number);
+    }
+    is_holding_ = false;
   }
-  is_holding_ = false;
+  for (const std::uint64_t number : refused) reject(number);  // their callbacks may begin new requests
 }
 
 void NodeParticipant::close(const Error& why) {
   descriptor_wait()->suspend();
   requests_.close(why);  // first, because a stopped driver looks like a full one
-  driver_->stop();
+  driver_->stop_threads();
   stop_transport();
   if (membership_) membership_->stop();
 }
@@ -366,15 +370,14 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   RETURN_IF_ERROR(directory_->record_log(owner));
   RETURN_IF_ERROR(directory_->end_first_start());
   RETURN_IF_ERROR(repair_steps().opening_state(owner, OpenedParts::of({}, log_store_->initial_state())));
-  MemoryStateMachineOptions machine{
-      .env = env_.get(),
-      .directory = options_.directory,
-      .log_base = log_store_->initial_state().base,
-      .has_tls = options_.tls.has_value(),
-      .members_changed = [this] { on_members_changed(); },
-      .may_be_empty = repairs().fetches_state(),
-      .batch_applied = std::bind_front(&NodeParticipant::on_batch_applied, this),
-      .installed = [this](Term term) { on_state_loaded(term); }};
+  NodeStateMachineOptions machine{.env = env_.get(),
+                                  .directory = options_.directory,
+                                  .log_base = log_store_->initial_state().base,
+                                  .has_tls = options_.tls.has_value(),
+                                  .members_changed = [this] { on_members_changed(); },
+                                  .may_be_empty = repairs().fetches_state(),
+                                  .batch_applied = std::bind_front(&NodeParticipant::on_batch_applied, this),
+                                  .installed = [this](Term term) { on_state_loaded(term); }};
   if (machine.log_base == kInitialBase) {
     const NodeTable initial(initial_members());
     std::vector<NodeId> voters = initial.target().voters;
@@ -391,11 +394,37 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const auto applied = [this](CommandId id, Result<std::string> result) {
     if (id.run == run_) requests_.complete(id.number, std::move(result));
   };
-  ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
-  RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
+  ASSIGN_OR_RETURN(machine_, NodeStateMachine::open(std::move(machine), state_, applied));
+  ASSIGN_OR_RETURN(const OpenedParts opened, check_stored_state());
+  RETURN_IF_ERROR(accept_parts(*directory_, owner, opened, run_));
   inodes_ = directory_->inodes();
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
+}
+
+/// A DiskState may lie outside the directory, and so outlive the log. A new member gets a snapshot, which
+/// replaces that state. Nothing shows which cluster it is from, so the node keeps a copy, unless it has set
+/// the log aside itself for a repair. A new cluster has no snapshot to offer, and must not build on such a
+/// state. Any other log that ends before the state has lost entries, which accept_parts() reports as damage.
+Result<OpenedParts> NodeParticipant::check_stored_state() {
+  const Index stored = machine_->stored_at_start();
+  const Index last = log_store_->initial_state().last;
+  if (stored <= last) return repair_steps().opened(machine_->applied());
+  if (last == kInitialBase.index) {
+    return fail(ErrorCode::kMismatch, options_.directory,
+                formatted("belongs to a new cluster, but the state of the program has stored entry {} of an "
+                          "earlier one; put the old directory back, or start with a state whose index is 0",
+                          stored));
+  }
+  if (last != Index()) return repair_steps().opened({stored, machine_->applied().term});
+  if (!repairs().record().is_under_way) {
+    const std::string copy = directory_->path(formatted("state.replaced-at-{}", stored));
+    RETURN_IF_ERROR(machine_->copy_state_to(copy));
+    report(LogLevel::kWarning, "state-set-aside",
+           {{"msg", "this is a new member, so the state of the cluster replaces that of the program"},
+            {"copy", copy}});
+  }
+  return repair_steps().opened(machine_->applied());
 }
 
 Result<RunningReplica*> NodeParticipant::start_replica() {
@@ -508,7 +537,7 @@ void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
       membership_->announcer().on_urls(from, std::move(*urls));
     return true;
   });
-  if (!messages.empty()) driver_->receive(from, std::move(messages));
+  if (!messages.empty()) driver_->receive_for_node(from, std::move(messages));
 }
 
 void NodeParticipant::disconnected(NodeId peer) {
@@ -561,7 +590,7 @@ void NodeParticipant::on_state_loaded(Term term) {
 }
 
 void NodeParticipant::reject(std::uint64_t number) {
-  requests_.complete(number, fail(ErrorCode::kUnavailable, "raft", "too many requests wait"));
+  requests_.refuse(number, {ErrorCode::kUnavailable, "raft", "too many requests wait"});
 }
 
 /// A program expects that an initial member counts for the majority once it serves. So one that was late or
@@ -596,7 +625,7 @@ void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
 }
 
 void NodeParticipant::request_read(Node::Done done) {
-  request([this](std::uint64_t ticket) { return driver_->read(ticket); }, std::move(done));
+  request([this](std::uint64_t ticket) { return driver_->read_for_node(ticket); }, std::move(done));
 }
 
 /// A reader is counted before its ticket reaches the driver, which therefore returns that on the apply
@@ -605,13 +634,20 @@ void NodeParticipant::request_read(Node::Done done) {
 void NodeParticipant::read_state(std::function<std::string()> reader, Node::Done done) {
   if (++waiting_readers_ > options_.replica.held_reads_max) {
     --waiting_readers_;
-    return done(
-        fail(ErrorCode::kUnavailable, "raft",
-             "too many reads wait; held_reads_max is " + std::to_string(options_.replica.held_reads_max)));
+    if (const auto number = requests_.add(std::move(done))) {
+      requests_.refuse(
+          *number, {ErrorCode::kUnavailable, "raft",
+                    formatted("too many reads wait; held_reads_max is {}", options_.replica.held_reads_max)});
+    }
+    return;
   }
-  request_read([this, reader = std::move(reader), done = std::move(done)](Result<std::string> result) {
+  request_read([this, reader = std::move(reader), done = std::move(done),
+                deadline = Clock::now() + options_.request_timeout](Result<std::string> result) {
     --waiting_readers_;
-    if (result) machine_->read([&] { *result = reader(); });
+    if (result) {
+      if (auto served = machine_->read([&] { *result = reader(); }, deadline); !served)
+        result = fail(std::move(served.error()));
+    }
     done(std::move(result));
   });
 }

@@ -1,4 +1,4 @@
-// Adds to a Participant what a Node stores and runs: the log, the state in memory, and the driver.
+// Adds to a Participant what a Node stores and runs: the log, the state machine, and the driver.
 #pragma once
 
 #include <atomic>
@@ -20,9 +20,9 @@
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/cluster/participant.h"
-#include "libraft/node/memory_state_machine.h"
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"
+#include "libraft/node/node_state_machine.h"
 #include "libraft/node/pending_requests.h"
 #include "libraft/replica/proposed_writes.h"
 
@@ -44,7 +44,7 @@ struct NodeEnvironment {
 /// are thread-safe.
 class NodeParticipant : public Participant, public RunningReplica {
  public:
-  NodeParticipant(NodeOptions options, MemoryState& state,
+  NodeParticipant(NodeOptions options, ProgramState state,
                   NodeEnvironment environment = NodeEnvironment::of_this_machine(),
                   std::shared_ptr<Driver> driver = make_driver());
   ~NodeParticipant() override;
@@ -63,7 +63,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Driver& driver() { return *driver_; }
   /// The following two functions require that a request has succeeded.
-  [[nodiscard]] const MemoryStateMachine& machine() const { return *machine_; }
+  [[nodiscard]] const NodeStateMachine& machine() const { return *machine_; }
   [[nodiscard]] MembershipManager& membership() override { return *membership_; }
 
  protected:
@@ -79,7 +79,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// If that function has had to wait for other members, asks them again from time to time, without verifying
   /// the log again. Returns whether a repair was ordered.
   bool retry_repair_if_due(const std::stop_token& stop);
-  /// The state in memory is sound, so its file needs no other member.
+  /// The state of the program is sound, so the file `state` needs no other member.
   void save_state_if_damaged();
   /// Whether another member waits for the check in order_repair_if_damaged().
   [[nodiscard]] bool is_check_requested() const { return check_requests_.needs_check(); }
@@ -134,6 +134,7 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   [[nodiscard]] ClusterConfig make_config() const;
   [[nodiscard]] std::vector<MemberInfo> initial_members() const;
+  Result<OpenedParts> check_stored_state();
   [[nodiscard]] std::optional<Damage> find_damage_of_log();
   bool attempt_repair(Damage damage, bool has_failed, const std::stop_token& stop);
   [[nodiscard]] DriverEvents events();
@@ -151,7 +152,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   const NodeOptions options_;
   const NodeEnvironment environment_;
   const std::vector<MemberInfo> listed_;  // in the options
-  MemoryState& state_;
+  const ProgramState state_;
   const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig
   const std::uint64_t run_;                               // different for each start of each member
   PendingRequests requests_{options_.request_timeout};
@@ -172,7 +173,7 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<LogStore> log_store_;
-  std::unique_ptr<MemoryStateMachine> machine_;
+  std::unique_ptr<NodeStateMachine> machine_;
   std::optional<MembershipManager> membership_;
   const std::shared_ptr<Driver> driver_;  // shared with the Node, which hands it out
 };

@@ -16,7 +16,7 @@ constexpr std::chrono::milliseconds kMaintenanceInterval{100};
 
 }  // namespace
 
-Result<std::unique_ptr<NodeRun>> NodeRun::start(const NodeOptions& options, MemoryState& state,
+Result<std::unique_ptr<NodeRun>> NodeRun::start(const NodeOptions& options, const ProgramState& state,
                                                 const std::shared_ptr<Driver>& driver) {
   for (int repairs = 0;; ++repairs) {
     auto run = std::make_unique<NodeRun>(options, state, NodeEnvironment::of_this_machine(), driver);
@@ -105,6 +105,7 @@ NodeRun::End NodeRun::end_for_repair() {
   if (leads()) driver().transfer_leadership(std::nullopt);
   for (const auto limit = Clock::now() + cluster_config().election_timeout; leads() && Clock::now() < limit;)
     std::this_thread::sleep_for(options().replica.tick);
+  ends_for_repair_ = true;
   close(
       {ErrorCode::kTimeout, "raft", "the node restarts to repair its files; a command may still be applied"});
   return End::kRepair;

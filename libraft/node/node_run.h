@@ -19,7 +19,7 @@ class NodeRun final : public NodeParticipant {
   ~NodeRun() override { stop(); }
 
   /// Repairs the damage that it finds. `driver` runs the replica until the result is destroyed.
-  static Result<std::unique_ptr<NodeRun>> start(const NodeOptions& options, MemoryState& state,
+  static Result<std::unique_ptr<NodeRun>> start(const NodeOptions& options, const ProgramState& state,
                                                 const std::shared_ptr<Driver>& driver);
 
   enum class End : std::uint8_t {
@@ -36,6 +36,8 @@ class NodeRun final : public NodeParticipant {
   }
   /// Whether this node has stopped because it was removed.
   [[nodiscard]] bool has_left() const { return has_left_; }
+  /// Whether this run accepts no more requests, because the next one repairs the files.
+  [[nodiscard]] bool ends_for_repair() const { return ends_for_repair_; }
 
  private:
   Result<void> begin();
@@ -47,6 +49,7 @@ class NodeRun final : public NodeParticipant {
   Result<void> propose_removal(NodeId id);
 
   std::atomic<bool> has_left_ = false;
+  std::atomic<bool> ends_for_repair_ = false;
   std::atomic<bool> is_idle_ = false;
   Clock::time_point next_check_ = Clock::now() + kDamageCheckIntervalMin;
   SleepingWaiter maintenance_;

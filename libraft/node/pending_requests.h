@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libraft/base/delayed_wakeups.h"
+#include "libraft/node/callback_scope.h"
 #include "libraft/node/completion.h"
 #include "libraft/node/node.h"
 
@@ -51,7 +52,7 @@ class PendingRequests {
     }
     const Error why = *closed_;
     lock.unlock();
-    done(fail(why));
+    CallbackScope::complete(std::move(done), fail(why));
     return std::nullopt;
   }
 
@@ -59,7 +60,16 @@ class PendingRequests {
     std::unique_lock lock(mutex_);
     const auto found = requests_.extract(number);
     lock.unlock();
-    if (found) found.mapped().done(std::move(result));
+    if (found) CallbackScope::complete(std::move(found.mapped().done), std::move(result));
+  }
+
+  /// Fails a request for lack of room. If a callback has begun it, it fails only in the next expire(): a
+  /// callback that tries again at once would keep the thread that has to make room.
+  void refuse(std::uint64_t number, Error why) {
+    if (!CallbackScope::is_active()) return complete(number, fail(std::move(why)));
+    const std::lock_guard lock(mutex_);
+    if (const auto found = requests_.extract(number))
+      refused_.emplace_back(std::move(found.mapped().done), std::move(why));
   }
 
   [[nodiscard]] bool contains(std::uint64_t number) {
@@ -87,23 +97,23 @@ class PendingRequests {
     Node::Done done;
   };
 
-  /// Fails the requests whose deadlines are not after `time`, starting with the oldest.
+  /// Fails the refused requests, and those whose deadlines are not after `time`, starting with the oldest.
   void fail_until(Clock::time_point time, const Error& why) {
-    std::vector<Request> ended;
-    {
-      std::lock_guard lock(mutex_);
-      while (!requests_.empty() && requests_.begin()->second.deadline <= time) {
-        ended.push_back(std::move(requests_.begin()->second));
-        requests_.erase(requests_.begin());
-      }
+    std::unique_lock lock(mutex_);
+    std::vector<std::pair<Node::Done, Error>> ended = std::exchange(refused_, {});
+    while (!requests_.empty() && requests_.begin()->second.deadline <= time) {
+      ended.emplace_back(std::move(requests_.begin()->second.done), why);
+      requests_.erase(requests_.begin());
     }
-    for (const Request& request : ended) request.done(fail(why));
+    lock.unlock();
+    for (auto& [done, error] : ended) CallbackScope::complete(std::move(done), fail(std::move(error)));
   }
 
   const Clock::duration timeout_;
   std::mutex mutex_;  // guards the members below
   std::uint64_t last_ = 0;
   std::map<std::uint64_t, Request> requests_;
+  std::vector<std::pair<Node::Done, Error>> refused_;
   std::optional<Error> closed_;
 };
 

@@ -153,12 +153,16 @@ std::shared_lock<std::shared_mutex> Driver::hold() const {
 }
 
 Driver::~Driver() {
-  stop();
+  stop_threads();
+}
+
+void Driver::stop() {
+  if (!belongs_to_node()) stop_threads();
 }
 
 /// Stops the threads in the order in which they pass work on, so that each can still complete what it was
 /// given.
-void Driver::stop() {
+void Driver::stop_threads() {
   const auto held = hold();
   if (!impl_) return;
   std::lock_guard lock(impl_->stop_mutex);
@@ -181,9 +185,7 @@ void Driver::stop() {
 }
 
 bool Driver::propose(SharedBytes payload) {
-  const auto held = hold();
-  if (!impl_) return false;
-  return impl_->inbox->propose(std::move(payload));
+  return !belongs_to_node() && impl_->inbox->propose(std::move(payload));
 }
 
 bool Driver::propose_in_term(SharedBytes payload, Term term) {
@@ -193,15 +195,17 @@ bool Driver::propose_in_term(SharedBytes payload, Term term) {
 }
 
 bool Driver::read(std::uint64_t ticket) {
+  return !belongs_to_node() && impl_->inbox->read(ticket);
+}
+
+bool Driver::read_for_node(std::uint64_t ticket) {
   const auto held = hold();
   if (!impl_) return false;
   return impl_->inbox->read(ticket);
 }
 
 bool Driver::read_for(std::uint64_t ticket, NodeId asker, Term term) {
-  const auto held = hold();
-  if (!impl_) return false;
-  return impl_->inbox->read_for({ticket, asker, term});
+  return !belongs_to_node() && impl_->inbox->read_for({ticket, asker, term});
 }
 
 bool Driver::may_read_at_once() const {
@@ -211,6 +215,10 @@ bool Driver::may_read_at_once() const {
 }
 
 void Driver::receive(NodeId from, std::vector<Message> messages) {
+  if (!belongs_to_node()) impl_->inbox->receive(from, std::move(messages));
+}
+
+void Driver::receive_for_node(NodeId from, std::vector<Message> messages) {
   const auto held = hold();
   if (!impl_) return;
   impl_->inbox->receive(from, std::move(messages));

@@ -159,6 +159,13 @@ class RAFT_EXPORT Driver {
   Driver();
   /// Takes the place of `started`, or of none if that is null. The previous one must have stopped.
   void adopt(std::unique_ptr<Driver> started);
+  /// The public methods that give a driver work refuse it if this is true, and the node uses the following
+  /// four instead. A command without the node's header would stop every member, a ticket would complete one
+  /// of the node's own requests, and a driver that is stopped would leave them waiting.
+  [[nodiscard]] bool belongs_to_node() const { return adoption_mutex_ != nullptr; }
+  [[nodiscard]] bool read_for_node(std::uint64_t ticket);
+  void receive_for_node(NodeId from, std::vector<Message> messages);
+  void stop_threads();
   /// Like propose(), but the command is appended in `term` or never. The transport must support that.
   [[nodiscard]] bool propose_in_term(SharedBytes payload, Term term);
   /// Keeps impl_ in place. Only the driver of a Node needs a lock for that.

@@ -8,8 +8,8 @@
 namespace raft {
 namespace {
 
-// The upper limits are far beyond any useful value. They keep the sums and multiples that the replica computes
-// within their types, and each message within what the transport carries.
+// The upper limits are far beyond any useful value. They keep the sums and multiples that the replica
+// computes within their types, and each message within what the transport carries.
 constexpr std::chrono::milliseconds kTickMax = std::chrono::hours(1);
 constexpr std::chrono::milliseconds kElectionTimeoutMax = std::chrono::days(365);
 constexpr std::uint64_t kTimeoutTicksMax = 10'000'000;

@@ -105,6 +105,15 @@ TEST(CompactionPolicy, ALastingShortageKeepsEntriesOnlyForReadersThatAdvance) {
   EXPECT_EQ(compact_after(1000, Index(31)), Index(48));
 }
 
+TEST(CompactionPolicy, WithTheSmallestLimitsAnIdleMemberSyncsOnlyOnce) {
+  CompactionPolicy policy({.entries = 0, .bytes = 0}, Index(1), Index(5), 40);
+  ASSERT_TRUE(policy.is_due(Index(5)));
+  EXPECT_FALSE(policy.compact(Index(5), std::nullopt));
+  EXPECT_FALSE(policy.is_due(Index(5)));
+  policy.add_entries(Index(6), 10);
+  EXPECT_TRUE(policy.is_due(Index(6)));
+}
+
 TEST(CompactionPolicy, ASnapshotThatReplacesTheLogResetsIt) {
   CompactionPolicy policy = policy_for(100, 1);
   policy.reset(Index(500));

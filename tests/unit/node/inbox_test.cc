@@ -46,6 +46,14 @@ TEST_F(InboxTest, WakesTheConsumerOnceForAllInput) {
   EXPECT_EQ(waiter_.wakeups, 2);
 }
 
+TEST_F(InboxTest, TakesTheFirstBatchOfMessagesEvenIfItExceedsTheLimit) {
+  inbox_.receive(NodeId(2), std::vector<Message>(11));
+  inbox_.receive(NodeId(3), std::vector<Message>(1));
+  EXPECT_TRUE(inbox_.take(input_, std::chrono::seconds(9)));
+  ASSERT_EQ(input_.messages.size(), 1U);
+  EXPECT_EQ(input_.messages.front().first, NodeId(2));
+}
+
 TEST_F(InboxTest, LetsTheWaiterDoItsIoEvenIfThereIsAlwaysInput) {
   for (int turn = 0; turn < 3; ++turn) {
     EXPECT_TRUE(inbox_.read(1));

@@ -1,9 +1,10 @@
-#include "libraft/node/memory_state_machine.h"
+#include "libraft/node/node_state_machine.h"
 
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
 
 #include <future>
+#include <map>
 
 #include "libraft/disk/disk_env.h"
 #include "tests/support/temporary_directory.h"
@@ -45,13 +46,13 @@ class ObservedEnv final : public leveldb::EnvWrapper {
   std::function<void()> before_creation;
 };
 
-class MemoryStateMachineTest : public ::testing::Test {
+class NodeStateMachineTest : public ::testing::Test {
  protected:
   static constexpr EntryId kInitialBase{Index(1), Term(1)};
 
   /// Opens the state machine of a member whose log starts after `base`.
-  Result<std::unique_ptr<MemoryStateMachine>> open(TextState& text_state, std::uint64_t base = 1) {
-    return MemoryStateMachine::open(
+  Result<std::unique_ptr<NodeStateMachine>> open(TextState& text_state, std::uint64_t base = 1) {
+    return NodeStateMachine::open(
         {.env = env_.get(),
          .directory = directory_.path(),
          .log_base = {Index(base), Term(1)},
@@ -63,7 +64,7 @@ class MemoryStateMachineTest : public ::testing::Test {
 
   /// Sends a snapshot from `from` to `to`, up to the point where the log of `to` decides whether to accept
   /// it.
-  static std::unique_ptr<SnapshotSink> transfer(MemoryStateMachine& from, MemoryStateMachine& to) {
+  static std::unique_ptr<SnapshotSink> transfer(NodeStateMachine& from, NodeStateMachine& to) {
     auto source = from.open_snapshot().value();
     auto sink = to.receive_snapshot({.from = NodeId(1), .transfer = 1, .last = source->info().last}).value();
     for (std::string chunk = source->read(3).value(); !chunk.empty(); chunk = source->read(3).value()) {
@@ -74,8 +75,8 @@ class MemoryStateMachineTest : public ::testing::Test {
   }
 
   /// Creates another member that has applied three commands.
-  std::unique_ptr<MemoryStateMachine> advanced(TextState& text_state) {
-    auto machine = MemoryStateMachine::open(
+  std::unique_ptr<NodeStateMachine> advanced(TextState& text_state) {
+    auto machine = NodeStateMachine::open(
                        {.env = env_.get(),
                         .directory = other_.path(),
                         .log_base = kInitialBase,
@@ -93,14 +94,14 @@ class MemoryStateMachineTest : public ::testing::Test {
   std::map<std::uint64_t, std::string> results_;
 };
 
-TEST_F(MemoryStateMachineTest, ResultsAreReturnedWithTheNumbersOfTheirCommands) {
+TEST_F(NodeStateMachineTest, ResultsAreReturnedWithTheNumbersOfTheirCommands) {
   TextState text_state;
   const auto machine = open(text_state).value();
   ASSERT_TRUE(machine->apply(std::vector{command(2, "a"), command(3, "b")}));
   EXPECT_EQ(results_, (std::map<std::uint64_t, std::string>{{2, "a"}, {3, "ab"}}));
 }
 
-TEST_F(MemoryStateMachineTest, ARestartBeginsWithTheSyncedState) {
+TEST_F(NodeStateMachineTest, ARestartBeginsWithTheSyncedState) {
   TextState text_state;
   {
     const auto machine = open(text_state).value();
@@ -115,7 +116,7 @@ TEST_F(MemoryStateMachineTest, ARestartBeginsWithTheSyncedState) {
   EXPECT_EQ(machine->configuration().members.voters, std::vector{NodeId(1)});
 }
 
-TEST_F(MemoryStateMachineTest, CommandsAreAppliedWhileTheFileIsWrittenAndAreNotInIt) {
+TEST_F(NodeStateMachineTest, CommandsAreAppliedWhileTheFileIsWrittenAndAreNotInIt) {
   TextState text_state;
   const auto machine = open(text_state).value();
   ASSERT_TRUE(machine->syncs_while_applying());
@@ -132,7 +133,7 @@ TEST_F(MemoryStateMachineTest, CommandsAreAppliedWhileTheFileIsWrittenAndAreNotI
   EXPECT_EQ(again.text, "a");
 }
 
-TEST_F(MemoryStateMachineTest, AnOlderStateThatIsBeingWrittenDoesNotReplaceAReceivedOne) {
+TEST_F(NodeStateMachineTest, AnOlderStateThatIsBeingWrittenDoesNotReplaceAReceivedOne) {
   TextState there;
   TextState here;
   const auto to = open(here).value();
@@ -149,7 +150,7 @@ TEST_F(MemoryStateMachineTest, AnOlderStateThatIsBeingWrittenDoesNotReplaceARece
   EXPECT_EQ(again.text, "abc");
 }
 
-TEST_F(MemoryStateMachineTest, TheCheckFindsDamageWhereverThePiecesOfTheFileEnd) {
+TEST_F(NodeStateMachineTest, TheCheckFindsDamageWhereverThePiecesOfTheFileEnd) {
   constexpr std::size_t kPiece = 512U << 10U;
   const std::string path = directory_.path() + "/state";
   TextState text_state;
@@ -178,7 +179,7 @@ TEST_F(MemoryStateMachineTest, TheCheckFindsDamageWhereverThePiecesOfTheFileEnd)
   EXPECT_TRUE(is_damage(""));
 }
 
-TEST_F(MemoryStateMachineTest, AReceivedSnapshotReplacesTheState) {
+TEST_F(NodeStateMachineTest, AReceivedSnapshotReplacesTheState) {
   TextState there;
   TextState here;
   const auto from = advanced(there);
@@ -191,7 +192,7 @@ TEST_F(MemoryStateMachineTest, AReceivedSnapshotReplacesTheState) {
   EXPECT_EQ(again.text, "abc");
 }
 
-TEST_F(MemoryStateMachineTest, AfterACrashAReceivedSnapshotIsValidIfTheLogAcceptedIt) {
+TEST_F(NodeStateMachineTest, AfterACrashAReceivedSnapshotIsValidIfTheLogAcceptedIt) {
   TextState there;
   TextState here;
   const auto from = advanced(there);
@@ -218,7 +219,38 @@ TEST_F(MemoryStateMachineTest, AfterACrashAReceivedSnapshotIsValidIfTheLogAccept
   EXPECT_FALSE(env_->FileExists(received));
 }
 
-TEST_F(MemoryStateMachineTest, ADamagedStateIsRefused) {
+TEST_F(NodeStateMachineTest, AReceivedSnapshotHasNoLimitAndIsNotKeptInMemory) {
+  /// Counts the bytes instead of writing them.
+  struct CountingEnv final : leveldb::EnvWrapper {
+    struct File final : leveldb::WritableFile {
+      explicit File(std::uint64_t& count) : bytes(count) {}
+      leveldb::Status Append(const leveldb::Slice& data) override {
+        bytes += data.size();
+        return {};
+      }
+      leveldb::Status Close() override { return {}; }
+      leveldb::Status Flush() override { return {}; }
+      leveldb::Status Sync() override { return {}; }
+      std::uint64_t& bytes;
+    };
+    using leveldb::EnvWrapper::EnvWrapper;
+    leveldb::Status NewWritableFile(const std::string& /*path*/, leveldb::WritableFile** file) override {
+      *file = std::make_unique<File>(written).release();
+      return {};
+    }
+    std::uint64_t written = 0;
+  };
+  CountingEnv env(disk_.get());
+  TextState text_state;
+  const auto machine =
+      NodeStateMachine::open({.env = &env, .directory = directory_.path()}, text_state, {}).value();
+  const auto sink = machine->receive_snapshot({}).value();
+  const std::string chunk(1U << 20U, 'x');
+  for (int i = 0; i < 5000; ++i) ASSERT_TRUE(sink->write(chunk));
+  EXPECT_EQ(env.written, 5000 * chunk.size());
+}
+
+TEST_F(NodeStateMachineTest, ADamagedStateIsRefused) {
   TextState text_state;
   const std::string path = directory_.path() + "/state";
   ASSERT_TRUE(open(text_state).value()->sync());
@@ -231,7 +263,7 @@ TEST_F(MemoryStateMachineTest, ADamagedStateIsRefused) {
   EXPECT_EQ(opened.error().code, ErrorCode::kCorruption);
 }
 
-TEST_F(MemoryStateMachineTest, TheFileKeepsItsOldFormatUntilTheMembersChange) {
+TEST_F(NodeStateMachineTest, TheFileKeepsItsOldFormatUntilTheMembersChange) {
   const auto format = [&] {
     std::string file;
     EXPECT_TRUE(leveldb::ReadFileToString(env_.get(), directory_.path() + "/state", &file).ok());

@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
 
+#include <array>
+#include <atomic>
 #include <filesystem>
 #include <future>
 
@@ -9,6 +11,7 @@
 #include "libraft/node/node_state_machine.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
+#include "tests/unit/node/node_support.h"
 
 namespace raft::disk_state_test {
 namespace {
@@ -34,6 +37,7 @@ struct Journal final : DiskState {
   Batch end_batch() override {
     if (applied == Index()) return {};
     return {[this, rows = Rows{commands, std::exchange(applied, {})}] {
+      is_disk_hanging.wait(true);
       stored = rows;
       return Result<void>();
     }};
@@ -65,6 +69,7 @@ struct Journal final : DiskState {
   Index applied;  // in this batch
   bool is_behind;
   bool fails_in_load = false;
+  std::atomic<bool> is_disk_hanging = false;
 };
 
 using Words = std::vector<std::string>;
@@ -210,6 +215,30 @@ TEST_F(DiskStateTest, ANodeAppliesEachCommandOnceAcrossPowerFailures) {
       rows = start % 2 == 0 ? journal.stored : journal.synced;
     }
   }
+}
+
+TEST_F(DiskStateTest, WithWriteBehindAMemberServesWhileItsDiskHangsAndALostOneIsReplaced) {
+  std::array<std::optional<Journal>, 3> journals;
+  std::array<std::unique_ptr<raft::Node>, 3> nodes;
+  const auto start = [&](int at) {
+    NodeOptions options = alone();
+    options.self = NodeId(at + 1);
+    options.members = {testing::node_address(1), testing::node_address(2), testing::node_address(3)};
+    options.directory += std::to_string(at);
+    nodes.at(at) = raft::Node::start(options, journals.at(at).emplace(Rows(), true)).value();
+  };
+  for (const int at : {0, 1, 2}) start(at);
+  ASSERT_TRUE(nodes[0]->propose("first"));
+  journals[0]->is_disk_hanging = true;
+  for (int i = 2; i <= 30; ++i) EXPECT_EQ(nodes[0]->propose("a").value_or("failed"), std::to_string(i));
+  EXPECT_TRUE(nodes[0]->read([&] { EXPECT_EQ(journals[0]->commands.size(), 30U); }));
+  journals[0]->is_disk_hanging = false;
+  journals[0]->is_disk_hanging.notify_all();
+
+  nodes[1].reset();
+  std::filesystem::remove_all(alone().directory + "1");
+  start(1);
+  EXPECT_EQ(nodes[1]->propose("last").value(), "31");
 }
 
 TEST_F(DiskStateTest, ANewClusterRefusesTheStateOfAnEarlierOne) {

@@ -269,6 +269,16 @@ TEST_F(NodeCluster, RunningNodesRepairThemselvesWhileTheProgramUsesThem) {
       EXPECT_FALSE(node(2).members().empty());
     }
   });
+  // A callback that always begins the next read must not keep the node from restarting.
+  struct Chain {
+    raft::Node& node;
+    std::stop_token stop;
+    void operator()(const Result<std::string>& /*result*/) const {
+      std::this_thread::sleep_for(std::chrono::milliseconds(2));
+      if (!stop.stop_requested()) node.read([] { return std::string(); }, *this);
+    }
+  };
+  Chain{node(2), program.get_stop_token()}(std::string());
   std::ofstream(path(1) + "/state") << "damaged";
   std::ofstream(path(2) + "/log/SEGMENTS") << "damaged";
   for (const int id : {2, 3}) {

@@ -1,6 +1,7 @@
 // Programs that call a Node from its callbacks, use its driver, have a slow state, or set extreme options.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <atomic>
 #include <future>
 #include <latch>
@@ -8,6 +9,7 @@
 #include "libraft/node/node.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
+#include "tests/unit/node/node_support.h"
 
 namespace raft::node_misuse_test {
 namespace {
@@ -134,7 +136,7 @@ TEST_F(NodeMisuseTest, ReadsTimeOutDuringASlowSave) {
   node_->stop();
 }
 
-/// Returns copies of `usual` in which one field has the lowest value of its type, 0, or the highest.
+/// Adds copies of `usual` in which one field is 0, negative, or the highest value of its type.
 template <class Number>
 void add_extremes(std::vector<std::pair<std::string, NodeOptions>>& cases, NodeOptions& usual, Number& field,
                   const std::string& name) {
@@ -152,11 +154,38 @@ void add_extremes(std::vector<std::pair<std::string, NodeOptions>>& cases, NodeO
   field = before;
 }
 
+/// The cluster begins with one node, and adds a second one, which needs a snapshot.
+void expect_works_or_is_refused(const std::string& name, NodeOptions options, int cluster) {
+  SCOPED_TRACE(name);
+  options.directory += name;
+  options.members = {testing::node_address(1, cluster)};
+  Count count;
+  const auto node = raft::Node::start(options, count);
+  if (!node) {
+    EXPECT_EQ(node.error().code, ErrorCode::kInvalidArgument) << node.error().text();
+    return;
+  }
+  ASSERT_TRUE(testing::eventually([&] { return (*node)->propose("a"); }));
+  options.self = NodeId(2);
+  options.members.push_back(testing::node_address(2, cluster));
+  options.directory += " joined";
+  options.joins = true;
+  ASSERT_TRUE(testing::eventually([&] { return (*node)->add_member(options.members.back()); }));
+  Count other;
+  const auto joined = raft::Node::start(options, other).value();
+  ASSERT_TRUE(testing::eventually([&] { return joined->driver().membership().is_voter(NodeId(2)); }));
+  ASSERT_TRUE(testing::eventually([&] { return joined->propose("b"); }));
+  ASSERT_TRUE(testing::eventually([&] { return joined->read([&] { EXPECT_GE(other.value, 2); }); }));
+}
+
 TEST_F(NodeMisuseTest, EveryOptionWithAnExtremeValueWorksOrIsRefused) {
   ReplicaOptions& replica = options_.replica;
   CoreOptions& core = replica.core;
   CompactionOptions& compaction = replica.compaction;
   SnapshotOptions& snapshots = replica.snapshots;
+  options_.request_timeout = milliseconds(2000);
+  replica.tick = milliseconds(2);
+  core = {.election_ticks = 40, .election_jitter_ticks = 10, .heartbeat_ticks = 2};
   std::vector<std::pair<std::string, NodeOptions>> cases;
   const auto vary = [&](const std::string& group, auto&... fields) {
     int position = 0;
@@ -171,20 +200,13 @@ TEST_F(NodeMisuseTest, EveryOptionWithAnExtremeValueWorksOrIsRefused) {
   vary("compaction", compaction.entries, compaction.bytes, compaction.keep_entries, compaction.keep_bytes);
   vary("snapshots", snapshots.chunk_bytes, snapshots.window_chunks, snapshots.transit_ticks,
        snapshots.bytes_per_tick, snapshots.transfers_max, snapshots.probe_ticks, snapshots.give_up_ticks);
-  for (auto& [name, options] : cases) {
-    SCOPED_TRACE(name);
-    options.directory += name;
-    Count count;
-    const auto node = raft::Node::start(options, count);
-    if (!node) {
-      EXPECT_EQ(node.error().code, ErrorCode::kInvalidArgument) << node.error().text();
-      continue;
-    }
-    // Requests that may not be held are refused until the node has started.
-    Result<std::string> result = (*node)->propose("a");
-    while (!result && result.error().code == ErrorCode::kUnavailable) result = (*node)->propose("a");
-    EXPECT_EQ(result.value_or("failed"), "1");
-    EXPECT_TRUE((*node)->read([] {}));
+  std::atomic<std::size_t> next = 0;
+  std::array<std::jthread, 6> threads;  // the nodes mostly wait
+  for (std::jthread& thread : threads) {
+    thread = std::jthread([&] {
+      for (std::size_t at = next++; at < cases.size(); at = next++)
+        expect_works_or_is_refused(cases[at].first, cases[at].second, static_cast<int>(at));
+    });
   }
 }
 

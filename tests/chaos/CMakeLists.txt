@@ -11,6 +11,9 @@ add_dependencies(threaded_tests register_node)
 add_dependencies(release_tests register_node)
 kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
   ARGUMENTS --faults kill_leader cut lose_disk_of_majority replace_unseen)
+kvd_tool(ledger SOURCES ../../libraft/example/ledger.cc LINKS raft_node)
+add_dependencies(threaded_tests ledger)
+kvd_python_test(chaos_ledger SCRIPT ledger_test.py LABELS chaos)
 
 # A test of its own, so that other tests run while it compiles.
 kvd_release_test(baseline)

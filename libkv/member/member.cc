@@ -21,11 +21,9 @@
 #include "libkv/member/change_waiter.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
-#include "libkv/member/move.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
-#include "libkv/member/restored_start.h"
 #include "libkv/member/settings/preflight.h"
 #include "libkv/member/settings/rules.h"
 #include "libkv/member/space_gauge.h"
@@ -106,14 +104,14 @@ void observe_round_trips(const raft::PeerTransport& transport, kv::api::Metrics&
 }
 
 /// Adds to a participant the ports for clients, certificates, metrics and the monitoring of the disk.
-class RunningNode final : public Member {
+class RunningMember final : public Member {
  public:
-  RunningNode(Config config, raft::LogSink log)
-      : config_(std::move(config)), log_(std::move(log)), expiry_log_(log_) {}
-  ~RunningNode() override { RunningNode::stop(milliseconds(0)); }
+  /// `settings` have passed all checks.
+  RunningMember(Config settings, raft::LogSink log)
+      : settings_(std::move(settings)), log_(std::move(log)), expiry_log_(log_) {}
+  ~RunningMember() override { RunningMember::stop(milliseconds(0)); }
 
-  /// After an error, `attempt` says how far the log and the state were opened.
-  raft::Result<void> start(StartProgress progress, const std::stop_token& stop, raft::OpenAttempt& attempt);
+  raft::Result<void> start(StartProgress progress, const std::stop_token& stop);
   [[nodiscard]] bool ready() const override {
     return serving_ && participant_->server().has_leader() && participant_->published() &&
            !participant_->awaits_promotion();
@@ -141,10 +139,13 @@ class RunningNode final : public Member {
   raft::Result<std::shared_ptr<rpc::LocalConnection>> connect_locally() {
     return client_servers_->connect_locally();
   }
-  /// Whether a run has ended because of must_restart(), or a start has to begin again.
+  /// Whether a run has ended because of must_restart(), and not with an error.
   [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
 
  private:
+  raft::Participant& begin_attempt(raft::Stage stage);
+  void serve_interim_probes();
+  raft::Result<void> on_prepared();
   raft::Result<void> check_ports() const;
   raft::Result<void> tick_unless_replaced();
   void watch_directories();
@@ -156,7 +157,9 @@ class RunningNode final : public Member {
   void save_index();
   std::optional<raft::DiskSpace> measure_disk_space(const KvStateMachine& machine);
 
-  const Config config_;
+  const Config settings_;
+  Config config_;  // as the current attempt has completed them
+  StartProgress progress_;
   const raft::LogSink log_;
   const std::unique_ptr<kv::api::Metrics> metrics_ = kv::api::Metrics::create();
   std::optional<BackupSupport> backups_;              // only with the disk of the machine
@@ -167,9 +170,10 @@ class RunningNode final : public Member {
   ChangeWaiter waiter_;
   std::optional<bool> sees_file_changes_;  // not set until the directories are watched
   std::chrono::steady_clock::time_point next_backup_update_ = std::chrono::steady_clock::time_point::max();
-  std::unique_ptr<Participant> participant_;
+  std::unique_ptr<KvParticipant> participant_;
   PortChecks port_checks_;
   std::optional<ClientServers> client_servers_;
+  std::optional<ClientServers> interim_probes_;  // never together with client_servers_
   bool accepts_clients_ = false;
   bool serving_ = false;
   bool awaits_restart_ = false;
@@ -179,24 +183,50 @@ class RunningNode final : public Member {
   std::future<std::vector<CertificateExpiry>> expiries_;  // valid while the files are being read
 };
 
-raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_token& stop,
-                                      raft::OpenAttempt& attempt) {
-  RETURN_IF_ERROR(waiter_.open());
+raft::Participant& RunningMember::begin_attempt(raft::Stage stage) {
+  participant_.reset();
+  client_servers_.reset();
+  config_ = settings_;
+  const auto step = [this](const std::string& text) {
+    serve_interim_probes();
+    progress_.step(text);
+  };
+  const auto waiting = [this, stage](const std::string& text) {
+    if (stage == raft::Stage::kRepairing)
+      progress_.step = progress_.waiting;  // further attempts are no progress
+    progress_.waiting(text);
+  };
+  participant_ = std::make_unique<KvParticipant>(
+      config_, log_, StartProgress{step, waiting}, monitors(),
+      PortSteps{.prepared = [this] { return on_prepared(); }, .check = [this] { return check_ports(); }});
+  participant_->set_wake([this] { waiter_.wake(); });
+  return *participant_;
+}
+
+/// Answers health checks during a step that precedes on_prepared(), such as the wait for the members that a
+/// repair needs. A start that has no such step never binds the ports here. An error must not replace that of
+/// the step; on_prepared() reports it when it binds the same ports.
+void RunningMember::serve_interim_probes() {
+  if (client_servers_ || interim_probes_) return;
+  if (!interim_probes_.emplace(settings_, *metrics_, log_).serve_probes()) interim_probes_.reset();
+}
+
+raft::Result<void> RunningMember::on_prepared() {
+  interim_probes_.reset();
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
-  client_servers_.emplace(config_, *metrics_, log_);
-  RETURN_IF_ERROR(client_servers_->serve_probes());
-  RETURN_IF_ERROR(finish_move(config_, log_, progress, stop));
-  RETURN_IF_ERROR(recover_if_forced(config_, log_, progress.step, [this] { return check_ports(); }));
-  ASSIGN_OR_RETURN(const RestoredStart restored, start_restored(config_, log_, progress, stop));
-  awaits_restart_ = restored == RestoredStart::kIsLate;
-  if (awaits_restart_) return {};
-  auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
-  participant->set_wake([this] { waiter_.wake(); });
-  if (auto started = participant->start(stop); !started) {
-    attempt = participant->repairs().attempt();
+  return client_servers_.emplace(config_, *metrics_, log_).serve_probes();
+}
+
+raft::Result<void> RunningMember::start(StartProgress progress, const std::stop_token& stop) {
+  progress_ = std::move(progress);
+  if (!progress_.step) progress_.step = [](const std::string&) {};
+  if (!progress_.waiting) progress_.waiting = progress_.step;
+  RETURN_IF_ERROR(waiter_.open());
+  if (auto started = raft::Participant::start(std::bind_front(&RunningMember::begin_attempt, this), stop);
+      !started) {
+    participant_.reset();
     return started;
   }
-  participant_ = std::move(participant);
   metrics_->set_migration_postponed(legacy::awaits_conversion(participant_->directory()));
   report_repairs();
   const auto check_cluster = [this](api::PortsChecked done) {
@@ -212,12 +242,12 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
 }
 
 /// Binds the ports for peers and clients, and releases them.
-raft::Result<void> RunningNode::check_ports() const {
+raft::Result<void> RunningMember::check_ports() const {
   ASSIGN_OR_RETURN(const auto peer_port, raft::check_peer_port(make_cluster_config(config_), log_));
   return client_servers_->check_ports();
 }
 
-Adjustments RunningNode::monitors() {
+Adjustments RunningMember::monitors() {
   using api::Timed;
   const auto observe = [this](Timed what) {
     return [this, what](std::chrono::nanoseconds took) { metrics_->observe(what, took); };
@@ -249,7 +279,7 @@ Adjustments RunningNode::monitors() {
               }};
 }
 
-void RunningNode::report_repairs() {
+void RunningMember::report_repairs() {
   const raft::Repairs& repairs = participant_->repairs();
   const Storage& storage = participant_->storage();
   metrics_->set_repairs({.count = repairs.record().number,
@@ -259,7 +289,7 @@ void RunningNode::report_repairs() {
                          .snapshot_bytes = storage.received_bytes() + storage.machine().abandoned_bytes()});
 }
 
-raft::Result<void> RunningNode::serve_clients_if_due() {
+raft::Result<void> RunningMember::serve_clients_if_due() {
   if (serving_ || !participant_->may_serve()) return {};
   // The log or a snapshot can enable authentication after the stored state was checked.
   if (server().auth_enabled()) RETURN_IF_ERROR(check_ports_protect(config_, true));
@@ -286,7 +316,7 @@ raft::Result<void> RunningNode::serve_clients_if_due() {
 }
 
 /// Certificates that this member created itself are renewed before they expire. The listeners then load them.
-void RunningNode::check_certificates() {
+void RunningMember::check_certificates() {
   const auto now = utc_now(config_);
   if (const auto created = create_own_certificates(config_, now); !created)
     log_event(log_, raft::LogLevel::kError, "certificate-not-created", {{"error", created.error().text()}});
@@ -296,7 +326,7 @@ void RunningNode::check_certificates() {
   expiries_.wait_for(config_.heartbeat_interval);
 }
 
-void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries) {
+void RunningMember::report_expiries(const std::vector<CertificateExpiry>& expiries) {
   expiry_log_.report(expiries, utc_now(config_));
   std::vector<kv::api::CertificateMetrics> metrics;
   for (const auto& [file, validity] : expiries)
@@ -308,7 +338,7 @@ void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries
 }
 
 /// Returns the space on the disk of the data or that of the log, whichever is fuller, and the fewer inodes.
-std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMachine& machine) {
+std::optional<raft::DiskSpace> RunningMember::measure_disk_space(const KvStateMachine& machine) {
   std::optional<raft::DiskSpace> fuller;
   std::optional<std::uint64_t> inodes;
   const auto now = config_.environment.now();
@@ -338,7 +368,7 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
   return fuller;
 }
 
-raft::Result<void> RunningNode::tick_unless_replaced() {
+raft::Result<void> RunningMember::tick_unless_replaced() {
   RETURN_IF_ERROR(tick());
   awaits_restart_ = must_restart();
   if (!awaits_restart_) return {};
@@ -346,28 +376,28 @@ raft::Result<void> RunningNode::tick_unless_replaced() {
                     "must be replaced; start the member again");
 }
 
-raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
+raft::Result<void> RunningMember::run_until(const std::function<bool()>& done) {
   for (;; config_.environment.sleep(kTickInterval)) {
     RETURN_IF_ERROR(tick_unless_replaced());
     if (done()) return {};
   }
 }
 
-raft::Result<void> RunningNode::run_until_stopped(const std::stop_token& stop) {
+raft::Result<void> RunningMember::run_until_stopped(const std::stop_token& stop) {
   const std::stop_callback on_stop(stop, [this] { waiter_.wake(); });
   for (; !stop.stop_requested(); wait(milliseconds::max(), -1)) RETURN_IF_ERROR(tick_unless_replaced());
   return participant_->check_directory();
 }
 
 /// Tools leave notes there, and a member must stop if its files are removed.
-void RunningNode::watch_directories() {
+void RunningMember::watch_directories() {
   const DataDirectory& directory = participant_->directory();
   sees_file_changes_ =
       backups_ && waiter_.watch({directory.home(), directory.log(),
                                  std::filesystem::path(backups_->settings_path()).parent_path().string()});
 }
 
-void RunningNode::wait(milliseconds limit, int descriptor) {
+void RunningMember::wait(milliseconds limit, int descriptor) {
   if (!sees_file_changes_) return watch_directories();  // the next tick finds what has changed before
   const bool is_settled = *sees_file_changes_ && ready() && participant_->is_settled() && !expiries_.valid();
   if (!is_settled) limit = std::min(limit, accepts_clients_ ? kUnsettledTickInterval : kTickInterval);
@@ -377,7 +407,7 @@ void RunningNode::wait(milliseconds limit, int descriptor) {
 }
 
 /// Must not use the databases, where it could wait for a descriptor, or for a thread that does.
-raft::Result<void> RunningNode::tick() {
+raft::Result<void> RunningMember::tick() {
   if (auto running = participant_->tick(); !running) {
     running.error().what += "; this member has stopped";
     // Other errors have their own remedies.
@@ -388,7 +418,7 @@ raft::Result<void> RunningNode::tick() {
     return raft::fail(with_space_advice(std::move(running.error())));
   }
   const auto now = config_.environment.now();
-  if (participant_->is_replaced()) return {};
+  if (participant_->must_restart()) return {};
   report_repairs();
   RETURN_IF_ERROR(serve_clients_if_due());
   port_checks_.answer([this] { return participant_->check_ports_of_cluster(); });
@@ -405,14 +435,14 @@ raft::Result<void> RunningNode::tick() {
 }
 
 /// Without the index, the next start takes longer, so an error is only logged.
-void RunningNode::save_index() {
+void RunningMember::save_index() {
   if (config_.environment.disk != nullptr && !raft::free_bytes(config_.data_dir)) return;
   auto saved = raft::check_room(config_.directory().home(), raft::budget::kRoomForCaches);
   if (saved) saved = participant_->storage().machine().save_index();
   if (!saved) log_event(log_, raft::LogLevel::kWarning, "index-not-saved", {{"error", saved.error().text()}});
 }
 
-void RunningNode::stop(milliseconds limit) {
+void RunningMember::stop(milliseconds limit) {
   port_checks_.close();
   if (participant_) participant_->descriptor_wait()->suspend();
   const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
@@ -421,7 +451,7 @@ void RunningNode::stop(milliseconds limit) {
   if (client_servers_) client_servers_->drain(is_removed() ? std::max(limit / 2, kLastResponses) : limit / 2);
   if (participant_) participant_->stop();
   client_servers_.reset();
-  if (is_orderly && !participant_->is_replaced()) save_index();
+  if (is_orderly && !participant_->must_restart()) save_index();
   participant_.reset();
 }
 
@@ -437,74 +467,12 @@ raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) 
   return found ? raft::fail(found->error) : raft::Result<void>();
 }
 
-/// Answers health checks during the steps of a start that have no RunningNode, such as the wait for the
-/// members that a repair needs. A start that has no such step never binds the ports here.
-class InterimProbes {
- public:
-  /// Does not own `config`.
-  InterimProbes(const Config& config, raft::LogSink log) : config_(config), log_(std::move(log)) {}
-
-  /// Returns `progress`, whose steps now also open the ports. They must be reported on this thread.
-  StartProgress opened_by(StartProgress progress) {
-    progress.step = [this, step = std::move(progress.step)](const std::string& text) {
-      open();
-      step(text);
-    };
-    return progress;
-  }
-
-  void close() { servers_.reset(); }
-
- private:
-  /// An error must not replace that of the step. RunningNode reports it when it binds the same ports.
-  void open() {
-    if (servers_) return;
-    if (!metrics_) metrics_ = kv::api::Metrics::create();
-    if (!servers_.emplace(config_, *metrics_, log_).serve_probes()) close();
-  }
-
-  const Config& config_;
-  const raft::LogSink log_;
-  std::unique_ptr<kv::api::Metrics> metrics_;
-  std::optional<ClientServers> servers_;
-};
-
-raft::Result<std::unique_ptr<Member>> start_once(const Config& config, const raft::LogSink& log,
-                                                 const StartProgress& progress, const std::stop_token& stop,
-                                                 InterimProbes& probes, raft::OpenAttempt& attempt) {
-  for (;;) {
-    Config completed = config;
-    RETURN_IF_ERROR(prepare_start(completed, log, probes.opened_by(progress)));
-    probes.close();
-    auto node = std::make_unique<RunningNode>(std::move(completed), log);
-    RETURN_IF_ERROR(node->start(progress, stop, attempt));
-    if (!node->awaits_restart()) return node;
-  }
-}
-
-/// `config` has passed all checks.
-raft::Result<std::unique_ptr<Member>> start_checked(const Config& config, const raft::LogSink& log,
-                                                    StartProgress progress, const std::stop_token& stop) {
-  if (!progress.step) progress.step = [](const std::string&) {};
-  if (!progress.waiting) progress.waiting = progress.step;
-  InterimProbes probes(config, log);
-  for (int repairs = 0;;) {
-    raft::OpenAttempt attempt;
-    auto member = start_once(config, log, progress, stop, probes, attempt);
-    if (member || repairs == raft::kRepairsOfStartMax) return member;
-    ASSIGN_OR_RETURN(const bool is_ordered, order_repair_after_start(config, member.error(), attempt, log,
-                                                                     probes.opened_by(progress), stop));
-    if (is_ordered) ++repairs;
-    if (!is_ordered) progress.step = progress.waiting;  // further attempts are no progress
-  }
-}
-
 /// Returns a member that is ready. It may have to replace its data first.
 raft::Result<std::unique_ptr<Member>> start_until_ready(const Config& config, const raft::LogSink& log,
                                                         const std::stop_token& stop) {
   for (;;) {
     ASSIGN_OR_RETURN(auto member, Member::start(config, log, {}, stop));
-    auto& node = static_cast<RunningNode&>(*member);
+    auto& node = static_cast<RunningMember&>(*member);
     const auto ran = node.run_until_ready(stop);
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
     if (ran) return member;
@@ -533,7 +501,7 @@ class BackgroundMember {
   }
 
  private:
-  RunningNode& node() { return static_cast<RunningNode&>(*member_); }
+  RunningMember& node() { return static_cast<RunningMember&>(*member_); }
 
   void set_outage(std::optional<std::string> reason) {
     const std::lock_guard lock(mutex_);
@@ -574,8 +542,9 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
                                                     const std::stop_token& stop) {
   RETURN_IF_ERROR(complete_and_check(config, log));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
-  auto member = start_checked(config, log, std::move(progress), stop);
-  if (!member) return raft::fail(with_space_advice(std::move(member.error())));
+  auto member = std::make_unique<RunningMember>(std::move(config), std::move(log));
+  if (auto started = member->start(std::move(progress), stop); !started)
+    return raft::fail(with_space_advice(std::move(started.error())));
   return member;
 }
 

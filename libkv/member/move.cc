@@ -185,7 +185,6 @@ raft::Result<DataCheck> order_move(const Config& config) {
 
 raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, const StartProgress& progress,
                                const std::stop_token& stop) {
-  if (!config.directory().is_moving()) return move::check_etcd_has_not_served(config.directory());
   const MoveFiles files(config.directory());
   const DataDirectory& directory = files.directory;
   std::shared_ptr<void> waiting;

@@ -15,9 +15,9 @@ enum class DataCheck : std::uint8_t { kPassed, kTooBusy };
 /// learner), kCorruption, and those of the disk.
 KV_EXPORT raft::Result<DataCheck> order_move(const Config& config);
 
-/// If a move was ordered: converts the data, waits until a majority of etcd's members have done so, and makes
-/// the directory that of a member of their cluster. Continues after an interruption at any point.
-/// Otherwise fails with kMismatch if etcd has served in the directory of a member.
+/// For a directory in which a move was ordered. Converts the data, waits until a majority of etcd's members
+/// have done so, and makes the directory that of a member of their cluster. Continues after an interruption
+/// at any point.
 raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, const StartProgress& progress,
                                const std::stop_token& stop);
 

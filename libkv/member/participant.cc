@@ -12,11 +12,13 @@
 #include "libkv/member/advice.h"
 #include "libkv/member/bootstrap.h"
 #include "libkv/member/cluster_config.h"
+#include "libkv/member/move.h"
 #include "libkv/member/peer_schemes.h"
 #include "libkv/member/recovery.h"
 #include "libkv/member/restored_start.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
+#include "libkv/move/move.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
@@ -78,25 +80,45 @@ raft::Result<void> prepare_start(Config& config, const raft::LogSink& log, const
   return raft::check_former_cluster(MemberFiles(config.directory()));
 }
 
-Participant::Participant(const Config& config, raft::LogSink log, StartProgress progress, Adjustments adjust)
+KvParticipant::KvParticipant(Config& config, raft::LogSink log, StartProgress progress, Adjustments adjust,
+                             PortSteps ports)
     : raft::Participant(std::move(log), progress.waiting),
       config_(config),
       progress_(std::move(progress)),
       adjust_(std::move(adjust)),
+      ports_(std::move(ports)),
       publish_interval_(kPublishIntervalMin) {}
 
-raft::Result<void> Participant::start(const std::stop_token& stop) {
+raft::Result<raft::Situation> KvParticipant::prepare() {
+  RETURN_IF_ERROR(prepare_start(config_, log(), progress_));
+  RETURN_IF_ERROR(ports_.prepared());
+  const DataDirectory directory = config_.directory();
+  const bool is_moving = directory.is_moving();
+  if (!is_moving) RETURN_IF_ERROR(move::check_etcd_has_not_served(directory));
+  return raft::Situation{.is_importing = is_moving,
+                         .forces_new_cluster = config_.force_new_cluster,
+                         .is_restored = MemberFiles(directory).has(kRestoredFile)};
+}
+
+raft::Result<raft::Finding> KvParticipant::create_cluster(const std::stop_token& stop) {
+  if (stage() == raft::Stage::kRestoring) return start_restored(config_, log(), progress_, stop);
+  RETURN_IF_ERROR(stage() == raft::Stage::kImporting
+                      ? finish_move(config_, log(), progress_, stop)
+                      : recover_if_forced(config_, log(), progress_.step, ports_.check));
+  return raft::Finding::kDone;
+}
+
+raft::ClusterConfig KvParticipant::configure() {
+  directory_ = config_.directory().resolved();
   legacy::convert_directory(directory_, log());
   raft::ClusterConfig cluster = make_cluster_config(config_);
   cluster.directory = std::make_shared<MemberFiles>(directory_);  // hold() then covers directory_ too
   if (const auto objection = judge_bootstrap(config_)) cluster.objection_to_bootstrap = objection->text;
-  RETURN_IF_ERROR(begin_start(std::move(cluster)));
-  if (!raft::Bootstrap::is_due(cluster_config()) && !directory_.is_in_use())
-    progress_.step("contacting the other members of the cluster");
-  return finish_start(stop);
+  if (config_.joins && !directory_.is_in_use()) progress_.step("contacting the other members of the cluster");
+  return cluster;
 }
 
-raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
+raft::Result<MemberList> KvParticipant::check_owner(const Identity& owner) {
   RETURN_IF_ERROR(check_join_token(config_, owner));
   ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
   if (last) RETURN_IF_ERROR(member::check_owner(last->name, last->peer_urls.urls, config_));
@@ -111,7 +133,7 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
   return same || (!directory_.is_in_use() && !directory_.has_log()) ? initial : known;
 }
 
-raft::Result<void> Participant::on_identified() {
+raft::Result<void> KvParticipant::on_identified() {
   if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
     RETURN_IF_ERROR(check_ports_for_joining(config_, cluster_config(), list().cluster));
     if (const auto version = ask_for_formats(cluster_config(), list().cluster))
@@ -129,42 +151,42 @@ raft::Result<void> Participant::on_identified() {
   return {};
 }
 
-raft::Result<void> Participant::open_storage(bool is_new) {
+raft::Result<void> KvParticipant::open_storage(bool is_new) {
   ASSIGN_OR_RETURN(storage_, Storage::open(config_, list(), adjust_, log(), progress_.step, &repair_steps(),
                                            descriptor_wait()));
   return update_last_start(is_new);
 }
 
-void Participant::stop() {
+void KvParticipant::stop() {
   if (server_) server_->stop();
   stop_transport();
 }
 
-std::string Participant::respond(raft::PeerRequest request) const {
+std::string KvParticipant::respond(raft::PeerRequest request) const {
   if (request == raft::PeerRequest::kAccess) return encode_access(config_, machine().auth_enabled());
   if (request == raft::PeerRequest::kRestore) return restore_response_;
   return encode_formats(machine().command_version());
 }
 
-raft::Result<void> Participant::check_ports_of_cluster() const {
+raft::Result<void> KvParticipant::check_ports_of_cluster() const {
   return member::check_ports_of_cluster(config_, cluster_config(), server_->origin(), server_->members(),
                                         [this](raft::NodeId id) { return transport().connected(id); });
 }
 
-raft::Soundness Participant::soundness() const {
-  const auto damaged = damage_.part();
+raft::Soundness KvParticipant::soundness() const {
+  const auto damaged = damage().transform([](const raft::Damage& found) { return found.part; });
   const bool has_state = !damaged && server_->has_state() && !server_->has_diverged();
   return {.has_sound_log = damaged != raft::DamagedPart::kLog,
           .sound_state = has_state ? std::optional(machine().stored()) : std::nullopt};
 }
 
-bool Participant::is_whole() const {
+bool KvParticipant::is_whole() const {
   return soundness().sound_state && may_serve() && !awaits_promotion() &&
          server_->status().agreed_index != raft::Index();
 }
 
 /// Saves the options of this start. Must be called before the cluster is informed of them.
-raft::Result<void> Participant::update_last_start(bool is_new) {
+raft::Result<void> KvParticipant::update_last_start(bool is_new) {
   const std::vector<MemberInfo> members = machine().members();
   ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
   const MemberInfo* const self = find_member(members, list().self);
@@ -186,12 +208,12 @@ raft::Result<void> Participant::update_last_start(bool is_new) {
 
 /// An error is only logged, so that a full disk does not prevent the start. The next start then compares its
 /// options with those of an earlier one, or with the table of members.
-void Participant::write_last_start_file() {
+void KvParticipant::write_last_start_file() {
   if (const auto written = write_last_start(directory_, last_start_); !written)
     log_event(log(), raft::LogLevel::kError, "last-start-write-failed", {{"error", written.error().text()}});
 }
 
-raft::Result<raft::RunningReplica*> Participant::start_replica() {
+raft::Result<raft::RunningReplica*> KvParticipant::start_replica() {
   ReplicaServerOptions options = server_options(config_, list(), last_start_.peer_urls);
   options.kept_history = {.is_noted = cluster_config().directory->has(kKeepsHistoryFile),
                           .applies = config_.compacts_by_default,
@@ -230,8 +252,10 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                                  },
                              .damaged =
                                  [this](const std::optional<raft::Error>& error) {
-                                   damage_.set(error, storage_->failed_part());
-                                   wake();
+                                   set_damage(error.transform([this](const raft::Error& found) {
+                                     return raft::Damage{
+                                         .part = storage_->failed_part(), .error = found, .needed = {}};
+                                   }));
                                  }};
   auto started = ReplicaServer::start(options, parts, log(), std::move(events));
   ASSIGN_OR_RETURN(server_, with_repair_advice(std::move(started), directory_, storage_->failed_part()));
@@ -245,18 +269,10 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
   return &dynamic_cast<raft::RunningReplica&>(*server_);
 }
 
-raft::Result<void> Participant::tick() {
-  // If the program has ignored must_restart(), it must still learn that the replica has stopped.
-  if (is_replaced()) return failure() != nullptr ? raft::fail(*failure()) : raft::Result<void>();
-  if (const auto maintained = maintain(); !maintained) {
-    const bool is_of_replica =
-        failure() != nullptr && failure()->where != raft::LostHistory::kPlace && check_directory();
-    const auto part = is_of_replica ? std::optional(storage_->failed_part()) : std::nullopt;
-    RETURN_IF_ERROR(damage_.order_repair_instead_of(maintained.error(), part, cluster_config(), *server_));
-    set_replaced();
-  }
-  if (!is_replaced() && damage_.order_repair(cluster_config(), *server_)) set_replaced();
-  if (is_replaced()) return {};
+raft::Result<void> KvParticipant::tick() {
+  RETURN_IF_ERROR(maintain());
+  if (!must_restart() && has_diverged_.exchange(false)) on_diverged();
+  if (must_restart()) return {};
   if (peer_urls_updated_.exchange(false)) {
     // If the process crashes before this, the next start finds that the cluster already has the new URLs.
     last_start_.peer_urls.replaces.clear();
@@ -275,7 +291,7 @@ raft::Result<void> Participant::tick() {
 }
 
 /// A failed write is repeated until it succeeds, but only logged once.
-void Participant::write_peers_if_due(Clock::time_point now) {
+void KvParticipant::write_peers_if_due(Clock::time_point now) {
   if (!server_->has_state()) return;
   if (!have_peers_changed_.exchange(false) && !(peers_retry_ && now >= *peers_retry_)) return;
   const auto noted = update_former_peers(config_, directory_, list().self, server_->members());
@@ -284,7 +300,7 @@ void Participant::write_peers_if_due(Clock::time_point now) {
   peers_retry_ = noted ? std::nullopt : std::optional(now + kPeersRetryInterval);
 }
 
-void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock::time_point now) {
+void KvParticipant::check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock::time_point now) {
   const kv::MemberInfo* const self = find_member(members, list().self);
   if (self == nullptr || now < next_scheme_warning_) return;
   const std::vector<std::string> wrong = urls_with_wrong_scheme(config_, self->peer_urls);
@@ -307,18 +323,7 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
                             " --expect-cluster=" + raft::format_hex(list().cluster)}});
 }
 
-/// The files in the Env of a program are only read when they are opened.
-raft::Result<void> Participant::verify_log(raft::Index applied) {
-  if (!directory_.files().has_links()) return {};
-  return storage_->verify_log(MemberFiles(directory_), applied);
-}
-
-bool Participant::must_restart() {
-  if (has_diverged_.exchange(false)) on_diverged();
-  return is_replaced();
-}
-
-void Participant::on_diverged() {
+void KvParticipant::on_diverged() {
   const auto ordered =
       order_resync(config_, directory_, list().self, server_->members(), server_->status().applied);
   if (!ordered) {
@@ -330,12 +335,12 @@ void Participant::on_diverged() {
   }
   log_event(log(), raft::LogLevel::kWarning, "state-recovery-started",
             {{"data_dir", config_.data_dir}, {"action", "setting the data aside, and joining again"}});
-  set_replaced();
+  restart();
 }
 
 /// Sends this member's name and client URLs to the cluster at the start, and again while the cluster lacks
 /// them: the message to the leader is lost if the connection breaks, and clients are not served before.
-void Participant::publish(Clock::time_point now) {
+void KvParticipant::publish(Clock::time_point now) {
   if (now < next_publish_ || !server_->has_leader()) return;
   if (publish_interval_ > kPublishIntervalMin && published()) return;
   next_publish_ = now + publish_interval_;
@@ -346,7 +351,7 @@ void Participant::publish(Clock::time_point now) {
 
 /// A crash can take entries from the state that clients have seen, so these are applied first. A single
 /// member has committed all that it has written.
-bool Participant::may_serve() const {
+bool KvParticipant::may_serve() const {
   if (repairs().fetches_state() && !server_->has_state()) return true;
   const raft::LogState& log = storage_->log().initial_state();
   const ServerStatus status = server_->status();
@@ -360,14 +365,14 @@ bool Participant::may_serve() const {
 
 /// A new cluster chooses its command version as soon as all members have reported theirs. If all are
 /// connected, clients wait for that, so that they find every feature and nothing is stored in older formats.
-bool Participant::awaits_first_version() const {
+bool KvParticipant::awaits_first_version() const {
   return machine().command_version() == kBaseVersion &&
          std::ranges::all_of(server_->members(), [this](const MemberInfo& member) {
            return member.id == list().self || transport().connected(member.id);
          });
 }
 
-bool Participant::published() const {
+bool KvParticipant::published() const {
   return std::ranges::any_of(server_->members(), [this](const kv::MemberInfo& member) {
     return member.id == list().self && member.name == config_.name &&
            member.client_urls == texts(config_.advertise_client_urls);
@@ -375,13 +380,13 @@ bool Participant::published() const {
 }
 
 /// The server rejects requests until a moment after the table has changed.
-bool Participant::awaits_promotion() const {
+bool KvParticipant::awaits_promotion() const {
   return server_->is_learner() && std::ranges::none_of(server_->members(), [this](const MemberInfo& member) {
            return member.id == list().self && member.learner && !member.promote_when_caught_up;
          });
 }
 
-std::string Participant::status_line() const {
+std::string KvParticipant::status_line() const {
   const kv::ServerStatus status = server_->status();
   if (!status.leader) return election_line();
   const std::string leader = name_of(*status.leader);
@@ -398,7 +403,7 @@ std::string Participant::status_line() const {
 }
 
 /// Describes why there is no leader, as far as this member can tell.
-std::string Participant::election_line() const {
+std::string KvParticipant::election_line() const {
   const std::vector<MemberInfo> members = server_->members();
   const std::size_t voters = count_voters(members);
   const std::size_t connected = count_voters(members, [this](const MemberInfo& one) {
@@ -412,7 +417,7 @@ std::string Participant::election_line() const {
 }
 
 /// Returns the name of a member, or its ID if the name is not known.
-std::string Participant::name_of(raft::NodeId id) const {
+std::string KvParticipant::name_of(raft::NodeId id) const {
   // A new member has no table of members until it has received a snapshot.
   for (const auto& members : {server_->members(), list().members}) {
     const auto found = std::ranges::find(members, id, &kv::MemberInfo::id);

@@ -1,20 +1,19 @@
-#include "libkv/member/repair.h"
-
+// The part of KvParticipant that asks for the repair of damaged files (libraft/repair/README.md): after a
+// start that has failed, and while the member runs.
 #include <algorithm>
-#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "libkv/directory/member_files.h"
 #include "libkv/member/cluster_config.h"
+#include "libkv/member/participant.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
+#include "libraft/core/effects.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
 namespace {
-
-constexpr std::chrono::seconds kRepairAttemptInterval{3};
 
 raft::Result<void> prepare_repair(const DataDirectory& directory, const raft::RepairRecord& repair) {
   if (directory.files().is_elsewhere(directory.states())) {
@@ -28,127 +27,97 @@ raft::Result<void> prepare_repair(const DataDirectory& directory, const raft::Re
 
 }  // namespace
 
-raft::Result<bool> order_repair_after_start(Config config, const raft::Error& error,
-                                            const raft::OpenAttempt& attempt, const raft::LogSink& log,
-                                            const StartProgress& progress, const std::stop_token& stop) {
+std::optional<raft::Damage> KvParticipant::find_damage_at_start(const raft::Error& error) {
   // With that option, the operator has chosen this data over that of the others.
-  if (config.force_new_cluster) return raft::fail(error);
-  const auto damage = raft::find_damage(MemberFiles(config.directory()), error, attempt);
-  if (!damage || !add_former_peers(config) || !complete_config(config)) return raft::fail(error);
-  progress.step("asking the other members whether they have sound data");
-  const auto ordered = raft::order_repair(make_cluster_config(config),
-                                          {.damage = *damage,
+  if (config_.force_new_cluster) return std::nullopt;
+  return raft::find_damage(MemberFiles(config_.directory()), error, repairs().attempt());
+}
+
+raft::Result<raft::Finding> KvParticipant::repair_at_start(const raft::Damage& damage,
+                                                           const std::stop_token& stop) {
+  const raft::Error& error = damage.error;
+  if (!add_former_peers(config_) || !complete_config(config_)) return raft::fail(error);
+  progress_.step("asking the other members whether they have sound data");
+  const auto ordered = raft::order_repair(make_cluster_config(config_),
+                                          {.damage = damage,
                                            .peer_urls = {},
                                            .is_starting = true,
                                            .stop = stop,
-                                           .prepare = std::bind_front(prepare_repair, config.directory())},
-                                          log);
-  if (ordered) return true;
-  raft::log_refused_repair(log, ordered.error());
+                                           .prepare = std::bind_front(prepare_repair, config_.directory())},
+                                          log());
+  if (ordered) return raft::Finding::kMustRestart;
+  raft::log_refused_repair(log(), ordered.error());
   if (ordered.error().code != raft::ErrorCode::kUnavailable || stop.stop_requested())
     return raft::fail(error);
   // Those in the settings were asked in case the record is outdated, but they may never respond.
-  if (was_sole_member(config.directory())) return raft::fail(error);
+  if (was_sole_member(config_.directory())) return raft::fail(error);
   // The remedy in the error is for a member that cannot repair itself, so it comes second.
   raft::Error advised = error;
   advised.what.insert(std::min(error.what.find("; "), error.what.size()),
                       "; start the others first, and do nothing else unless that fails");
   const std::string text = "waiting for other members, to repair " + advised.text();
-  log_event(log, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
-  progress.waiting(text);
-  return false;
+  log_event(log(), raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+  progress_.waiting(text);
+  return raft::Finding::kTooFewPeers;
 }
 
-void KnownDamage::set(const std::optional<raft::Error>& error, raft::DamagedPart part) {
-  const std::lock_guard lock(mutex_);
-  damage_ = error.transform(
-      [part](const raft::Error& found) { return raft::Damage{.part = part, .error = found, .needed = {}}; });
+/// Unless the replica has failed, only the small files can be the cause.
+std::optional<raft::Damage> KvParticipant::find_damage_behind(const raft::Error& error) {
+  const bool is_of_replica =
+      failure() != nullptr && failure()->where != raft::LostHistory::kPlace && check_directory();
+  const auto suspect = is_of_replica ? std::optional(storage_->failed_part()) : std::nullopt;
+  return raft::find_damage(*cluster_config().directory, error, {.opening = suspect, .opened = std::nullopt});
 }
 
-std::optional<raft::DamagedPart> KnownDamage::part() const {
-  const std::lock_guard lock(mutex_);
-  return damage_.transform([](const raft::Damage& damage) { return damage.part; });
+raft::Result<void> KvParticipant::request_repair(raft::RepairRequest request) {
+  const bool has_lost_state = request.has_failed && request.damage.part == raft::DamagedPart::kState;
+  auto ordered = order_checked_repair(std::move(request));
+  // The member restarts even without an order: the next start meets the damage again, and more members may
+  // respond by then. But only this run can tell that the log has lost its end.
+  const bool can_wait = !ordered && ordered.error().code == raft::ErrorCode::kUnavailable && has_lost_state &&
+                        server_->members().size() > 1 && verify_log(machine().stored());
+  if (!can_wait) return ordered;
+  raft::log_refused_repair(log(), ordered.error());
+  return {};
 }
 
-bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer& server) {
-  std::unique_lock lock(mutex_);
-  const std::optional<raft::Damage> damage = damage_;
-  lock.unlock();
-  if (!damage) {
-    refusal_.clear();
-    check_nonce_.reset();
-    return false;
-  }
-  if (config_.environment.now() < next_attempt_) return false;
-  if (!check_nonce_) check_nonce_ = config_.environment.random();
-  const auto ordered = order(damage->error, damage->part, false, cluster, server);
-  next_attempt_ = config_.environment.now() + kRepairAttemptInterval;
-  if (ordered) return true;
-  if (std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
-    raft::log_refused_repair(log_, ordered.error());
-  return false;
-}
-
-raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error,
-                                                        std::optional<raft::DamagedPart> part,
-                                                        const raft::ClusterConfig& cluster,
-                                                        ReplicaServer& server) {
-  const auto ordered = order(error, part, true, cluster, server);
-  if (ordered) return {};
-  raft::log_refused_repair(log_, ordered.error());
-  // The next start meets the damage again, and more members may respond by then. But only this one can tell
-  // that the log has lost its end.
-  const bool waits = ordered.error().code == raft::ErrorCode::kUnavailable &&
-                     part == raft::DamagedPart::kState && server.members().size() > 1 &&
-                     verify_log_(stored_());
-  return waits ? raft::Result<void>() : raft::fail(error);
-}
-
-/// The others must learn of the damage before they are asked. Then the last one of several damaged members
-/// finds no sound one, and keeps its data.
-raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
-                                      bool has_failed, const raft::ClusterConfig& cluster,
-                                      ReplicaServer& server) {
-  auto damage = raft::find_damage(*cluster.directory, error, {.opening = suspect, .opened = std::nullopt});
-  if (!damage) return raft::fail(raft::ErrorCode::kNotFound, config_.data_dir, "is not damaged");
-  const ServerStatus status = server.status();
-  damage->needed = stored_();  // not before the base of the log
-  {
-    const std::lock_guard lock(mutex_);
-    if (damage_ || !suspect) damage_ = damage;
-  }
-  const std::vector<MemberInfo> members = server.members();
-  // A member without a state depends on its log, so that is read before the state is given up.
+/// A member without a state depends on its log, so that is read before the state is given up. While there is
+/// no repair, a leader hands over to a member with sound files.
+raft::Result<void> KvParticipant::order_checked_repair(raft::RepairRequest request) {
+  const ServerStatus status = server_->status();
+  const std::vector<MemberInfo> members = server_->members();
+  request.damage.needed = machine().stored();  // not before the base of the log
   std::optional<raft::Error> of_log;
-  const auto prepare = [&](const raft::RepairRecord& repair) -> raft::Result<void> {
+  request.prepare = [&](const raft::RepairRecord& repair) -> raft::Result<void> {
     RETURN_IF_ERROR(prepare_repair(directory_, repair));
     if (repair.part == raft::DamagedPart::kLog) return {};
-    auto verified = verify_log_(damage->needed);
+    auto verified = verify_log(repair.applied);
     if (!verified && verified.error().code == raft::ErrorCode::kCorruption) of_log = verified.error();
     return verified;
   };
   std::optional<raft::NodeId> successor;
-  raft::RepairRequest request{.damage = *damage,
-                              .peer_urls = {},
-                              .has_failed = has_failed,
-                              .check_nonce = has_failed ? std::nullopt : check_nonce_,
-                              .prepare = prepare,
-                              .report = [&](const raft::PeerReport& report) {
-                                const raft::NodeId id(report.identity.member);
-                                if (report.files.sound_state && raft::may_lead(members, id)) successor = id;
-                              }};
-  for (const MemberInfo& member : members) {
-    if (member.id != status.member)
-      request.peer_urls.insert(request.peer_urls.end(), member.peer_urls.begin(), member.peer_urls.end());
-  }
-  auto ordered = raft::order_repair(cluster, request, log_);
+  request.report = [&](const raft::PeerReport& report) {
+    const raft::NodeId id(report.identity.member);
+    if (report.files.sound_state && raft::may_lead(members, id)) successor = id;
+  };
+  auto ordered = raft::order_repair(cluster_config(), request, log());
   if (of_log) {
-    set(of_log, raft::DamagedPart::kLog);
-    return order(*of_log, raft::DamagedPart::kLog, has_failed, cluster, server);
+    request.damage = {.part = raft::DamagedPart::kLog, .error = *of_log, .needed = {}};
+    set_damage(request.damage);
+    if (!raft::find_damage(*cluster_config().directory, *of_log,
+                           {.opening = request.damage.part, .opened = {}}))
+      return ordered;
+    return order_checked_repair(std::move(request));
   }
   if (successor && status.leader == status.member && !ordered)
-    server.move_leader(*successor, [](const auto&) {});
+    server_->move_leader(*successor, [](const auto&) {});
   return ordered;
+}
+
+/// The files in the Env of a program are only read when they are opened.
+raft::Result<void> KvParticipant::verify_log(raft::Index applied) {
+  if (!directory_.files().has_links()) return {};
+  return storage_->verify_log(MemberFiles(directory_), applied);
 }
 
 }  // namespace kv::member

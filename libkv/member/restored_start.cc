@@ -261,8 +261,11 @@ std::string RestoredBootstrap::on_cluster(Peer& peer, const MemberList& list, bo
   is_late_ |= has_asked_leader && list.is_current;
   peer.asks_leader = !has_asked_leader;
   return text +
-         ", which this member joins as soon as that has a leader; if one of its members is lost, restore all "
-         "members again";
+         ", which this member joins as soon as that has a leader; start its other members; if one of them is "
+         "lost for "
+         "good, run kvd recover on a remaining one, which keeps the writes since the restore; to discard "
+         "these "
+         "writes instead, restore all members again";
 }
 
 /// Called on the thread of the transport. Members without data must learn that they may not bootstrap a
@@ -334,22 +337,22 @@ std::int64_t increase_for_restore(std::int64_t revision, std::uint64_t now) {
       .value_or(backup::kFixedIncrease + static_cast<std::int64_t>(now));
 }
 
-raft::Result<RestoredStart> start_restored(const Config& config, const raft::LogSink& log,
+raft::Result<raft::Finding> start_restored(const Config& config, const raft::LogSink& log,
                                            const StartProgress& progress, const std::stop_token& stop) {
   const MemberFiles member(config.directory());
   // A member that was late keeps the marker until it has a new log.
   if (!member.has(kRestoredFile) || !member.has(raft::kIdentityFile) || !member.directory().has_log())
-    return RestoredStart::kDone;
+    return raft::Finding::kDone;
   ASSIGN_OR_RETURN(const auto lock, member.directory().lock_log());
   ASSIGN_OR_RETURN(auto record, read_restore_record(member));
   ASSIGN_OR_RETURN(const Identity identity, member.identity());
   // A recovery gives the directory another ID, and a revision of its own.
   if (!record || (identity != record->owner && identity.cluster != record->cluster()))
-    return RestoredStart::kDone;
+    return raft::Finding::kDone;
   RETURN_IF_ERROR(check_join_token(config, identity));
   if (record->is_complete) {
     RETURN_IF_ERROR(enter_cluster(member, *record));
-    return RestoredStart::kDone;
+    return raft::Finding::kDone;
   }
   if (record->nonce == 0) {
     record->nonce = std::max<std::uint64_t>(config.environment.random(), 1);
@@ -366,7 +369,7 @@ raft::Result<RestoredStart> start_restored(const Config& config, const raft::Log
     RETURN_IF_ERROR(member.order_set_aside());
     log_event(log, raft::LogLevel::kInfo, "restored-data-set-aside",
               {{"msg", "the other restored members have started the cluster, so this one joins it"}});
-    return RestoredStart::kIsLate;
+    return raft::Finding::kMustRestart;
   }
   RETURN_IF_ERROR(enter_cluster(member, *agreed));
   log_event(log, raft::LogLevel::kInfo, "cluster-restored",
@@ -374,7 +377,7 @@ raft::Result<RestoredStart> start_restored(const Config& config, const raft::Log
              {"revision", std::to_string(agreed->revision)},
              {"members", std::to_string(agreed->bootstrappers.size())}});
   bootstrap.inform_others();
-  return RestoredStart::kDone;
+  return raft::Finding::kDone;
 }
 
 }  // namespace kv::member

@@ -24,6 +24,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/member.h"
 #include "libraft/lifecycle/bootstrap_protocol.h"
+#include "libraft/lifecycle/stage.h"
 
 namespace kv::member {
 
@@ -56,15 +57,12 @@ std::string encode_restore_response(const RestoreRecord& record);
 /// restore gets more, also with a clock that is behind the revision.
 KV_EXPORT std::int64_t increase_for_restore(std::int64_t revision, std::uint64_t now);
 
-enum class RestoredStart : std::uint8_t {
-  kDone,    ///< the directory belongs to the new cluster, or was not restored
-  kIsLate,  ///< the start must begin again, which sets the data aside and joins the cluster
-};
-
 /// Waits for a majority of the restored members, and gives the directory the ID and the revision that they
 /// have drawn. It can be repeated after a crash. `config` must have passed prepare_start().
+/// Returns kMustRestart if this member is late, so that the next start sets its data aside, and otherwise
+/// kDone.
 /// Errors: kCancelled (`stop`), kUnavailable (the log or the port is in use), kMismatch, kCorruption, kIo.
-raft::Result<RestoredStart> start_restored(const Config& config, const raft::LogSink& log,
+raft::Result<raft::Finding> start_restored(const Config& config, const raft::LogSink& log,
                                            const StartProgress& progress, const std::stop_token& stop);
 
 }  // namespace kv::member

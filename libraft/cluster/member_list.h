@@ -23,11 +23,6 @@ struct MemberList {
   /// Whether this is one of the initial members, and creates the state from `members`. Other members have no
   /// state until they receive a snapshot.
   bool is_initial_member = false;
-  /// This member has already been started with another data directory. Without its data, it could vote twice
-  /// in the same term, so it must be replaced (libraft/lifecycle/bootstrap.h). No other field is set.
-  bool is_lost = false;
-  /// This initial member is late, and has to join as if it had been added. No other field is set.
-  bool is_late = false;
   /// Only in a response: whether the leader has confirmed, after the question, that the list is complete.
   bool is_current = true;
   std::vector<NodeId> voters = {};  ///< only in a response: those of the committed configuration

@@ -70,10 +70,6 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
          config.wording.initial_cluster + "; to have a new cluster, stop them";
 }
 
-bool Bootstrap::is_due(const ClusterConfig& config) {
-  return !config.joins && !config.directory->has(kIdentityFile);
-}
-
 Bootstrap::Bootstrap(const ClusterConfig& config, LogSink log, WaitingSink waiting,
                      std::optional<ImportedLog> imported)
     : config_(config),
@@ -163,10 +159,10 @@ Result<bool> Bootstrap::advance() {
     protocol_->accept(config_.bootstrap_expect);
   RETURN_IF_ERROR(store());
   ask_changed_peers();
-  return protocol_->cluster() || joined_;
+  return protocol_->cluster() || joined_ || was_added_;
 }
 
-Result<MemberList> Bootstrap::run(const std::stop_token& stop) {
+Result<std::optional<MemberList>> Bootstrap::run(const std::stop_token& stop) {
   RETURN_IF_ERROR(open());
   if (is_alone()) await_former_peers();
   const PeerPoll::Wait steps{.is_over = [this] { return advance(); },
@@ -178,9 +174,9 @@ Result<MemberList> Bootstrap::run(const std::stop_token& stop) {
                              .interval = kInterval,
                              .quiet_time = kInterval};
   RETURN_IF_ERROR(poll_.wait(steps, waiting_, log_, stop));
-  // What this member acts on must be durable, and it must not act on what it has merely been ready for.
+  if (was_added_) return std::nullopt;
+  // The other members must not be told of a cluster that this one could forget.
   RAFT_CHECK(file_.state == protocol_->state() && (joined_ || may_bootstrap()));
-  if (joined_ && joined_->is_late) return *joined_;
   MemberList member_list = joined_ ? std::move(*joined_) : initial_;
   if (!joined_) member_list.cluster = *protocol_->cluster();
   RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
@@ -353,10 +349,10 @@ std::string Bootstrap::on_cluster(const BootstrapReport& report, const std::stri
   const MemberInfo* const own = find_lost_member(members, config_.is_own);
   if (own == nullptr || joined_) return "";
   // A member that was added, or is a learner because it is late, keeps its ID if it has never run.
-  // member_list_for_joining() finds that out.
+  // join_cluster() finds that out.
   const bool was_added = own->learner || own->id != initial_.self;
   if (!config_.joins && !imported_ && was_added && !is_named(*own)) {
-    joined_ = MemberList{.is_late = true};
+    was_added_ = true;
   } else {
     replaces_ = own->id;
   }

@@ -39,19 +39,18 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
 /// As long as this object exists, it listens on the peer port and answers the other members.
 class RAFT_EXPORT Bootstrap {
  public:
-  /// Whether this is an initial member whose data directory does not belong to a cluster yet.
-  static bool is_due(const ClusterConfig& config);
-
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
   /// this object. With `imported`, only members that have data of the same cluster bootstrap the cluster.
   Bootstrap(const ClusterConfig& config, LogSink log, WaitingSink waiting,
             std::optional<ImportedLog> imported = {});
   /// Opens the peer port and the data directory, unless that was done already.
   Result<void> open();
-  /// Calls open(), waits for the other members as long as necessary, and returns the member that the
-  /// data directory belongs to from now on. Errors: kUnavailable (the port is in use), kMismatch (the data
-  /// directory is not empty), kInvalidArgument (certificates), kCancelled (`stop`), and those of the disk.
-  Result<MemberList> run(const std::stop_token& stop);
+  /// Calls open(), waits for the other members as long as necessary, and returns the member that the data
+  /// directory belongs to from now on. Returns nothing if the cluster lists this member as one that was added
+  /// and has never run, so that it has to join (join.h). Errors: kUnavailable (the port is in use), kMismatch
+  /// (the data directory is not empty), kInvalidArgument (certificates), kCancelled (`stop`), and those of
+  /// the disk.
+  Result<std::optional<MemberList>> run(const std::stop_token& stop);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -105,6 +104,7 @@ class RAFT_EXPORT Bootstrap {
   Bootstrappers bootstrappers_;
   std::optional<NodeId> replaces_;
   std::optional<MemberList> joined_;  // the replacement is complete
+  bool was_added_ = false;            // the cluster lists this member without a name
 
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members have connected
 

@@ -1,5 +1,6 @@
 // The file `founding` in the data directory of an initial member: what it must remember while the cluster is
-// being bootstrapped (libraft/lifecycle/bootstrap_protocol.h), and later who has bootstrapped it (FORMAT.md).
+// being bootstrapped (libraft/lifecycle/bootstrap_protocol.h), and later who has bootstrapped it
+// (libraft/cluster/FORMAT.md).
 #pragma once
 
 #include <cstdint>

@@ -34,6 +34,17 @@ constexpr std::chrono::milliseconds kPromiseMax{50000};
 constexpr int kCopyWarningTimeouts = 5;
 constexpr std::chrono::minutes kCopyWarningInterval{1};
 
+/// The time between two attempts to order the repair of a running member, or to record its end.
+constexpr std::chrono::seconds kRepairRetryInterval{3};
+
+/// How long a removed member keeps asking whether it has a successor, if nobody can tell.
+constexpr std::chrono::seconds kSuccessorWaitMax{10};
+
+/// Whether a stage needs a participant that has nothing open.
+bool begins_attempt(Stage stage) {
+  return stage == Stage::kPreparing || stage == Stage::kRepairing;
+}
+
 }  // namespace
 
 Result<void> check_former_cluster(const MemberDirectory& directory) {
@@ -77,28 +88,116 @@ Result<void> keep_earlier_promise(const ClusterConfig& config) {
   return directory.write(kPromiseFile, std::to_string(promise.count()) + "\n");
 }
 
-Result<void> Participant::begin_start(ClusterConfig config) {
-  config_ = std::move(config);
-  if (Bootstrap::is_due(config_)) return bootstrap_.emplace(config_, log_, waiting_).open();
-  return config_.directory->check_usable();
+Result<void> Participant::start(const Renew& renew, const std::stop_token& stop) {
+  for (History history;;) {
+    Participant& attempt = renew(history.life_cycle.stage);
+    attempt.history_ = std::move(history);
+    auto ran = attempt.run_stages(true, stop);
+    if (!begins_attempt(attempt.stage())) return ran;
+    history = attempt.history_;
+  }
 }
 
+/// The directory was empty, so an error is no reason for a repair.
 Result<void> Participant::finish_start(const std::stop_token& stop) {
+  return stage() == Stage::kRunning ? Result<void>() : run_stages(false, stop);
+}
+
+/// Returns when the member runs or has stopped, when it needs a new participant, or when it defers a wait.
+Result<void> Participant::run_stages(bool may_defer, const std::stop_token& stop) {
+  for (;;) {
+    const Result<Finding> finding = run_stage(may_defer, stop);
+    RETURN_IF_ERROR(advance(finding));
+    if (stage() == Stage::kRunning || begins_attempt(stage()) || finding == Finding::kNotYet) return {};
+  }
+}
+
+Result<Finding> Participant::run_stage(bool may_defer, const std::stop_token& stop) {
+  switch (stage()) {
+    case Stage::kPreparing: {
+      ASSIGN_OR_RETURN(situation_, prepare());
+      return Finding::kDone;
+    }
+    case Stage::kImporting:
+    case Stage::kRecovering:
+    case Stage::kRestoring:
+      return create_cluster(stop);
+    case Stage::kIdentifying:
+      return identify();
+    case Stage::kBootstrapping:
+    case Stage::kReplacing:
+      return bootstrap(may_defer, stop);
+    case Stage::kJoining:
+      return may_defer && defers_waiting() ? Finding::kNotYet : join(stop);
+    case Stage::kOpening:
+      return open_and_run();
+    case Stage::kRepairing:
+      if (stop.stop_requested()) break;
+      return repair_at_start(history_.damage.value(), stop);
+    case Stage::kRunning:
+      return keep_running();
+    case Stage::kStopped:
+      break;
+  }
+  return fail(history_.error);
+}
+
+/// The only place at which the stage changes. Returns the error if the stage has failed.
+Result<void> Participant::advance(const Result<Finding>& finding) {
+  Finding found = finding.value_or(Finding::kError);
+  if (!finding) {
+    history_.error = finding.error();
+    history_.damage =
+        can_end_with(stage(), Finding::kDamage) ? find_damage_at_start(finding.error()) : std::nullopt;
+    if (history_.damage) found = Finding::kDamage;
+  }
+  history_.life_cycle = next_stage(history_.life_cycle, situation_, found);
+  return finding ? Result<void>() : fail(finding.error());
+}
+
+Result<Finding> Participant::identify() {
+  config_ = configure();
+  const MemberDirectory& directory = *config_.directory;
+  RETURN_IF_ERROR(directory.check_usable());
   RETURN_IF_ERROR(repairs_.load(config_));
-  if (!bootstrap_) {
-    ASSIGN_OR_RETURN(list_, find_member_list(stop));
-    if (list_.is_lost) bootstrap_.emplace(config_, log_, waiting_);
+  const auto identity = directory.identity();
+  if (!identity && (identity.error().code != ErrorCode::kNotFound || directory.has(kIdentityFile)))
+    return fail(identity.error());
+  situation_.has_identity = identity.has_value();
+  situation_.was_added = config_.joins;
+  situation_.has_lost_data = config_.has_lost_data;
+  if (!identity) return Finding::kDone;
+
+  ASSIGN_OR_RETURN(list_, check_owner(*identity));
+  // A repair may just have moved the state away. The members in the settings must not replace it.
+  if (const RepairRecord& repair = repairs_.record(); repair.is_under_way && repair.owner == *identity)
+    list_ = {.cluster = identity->cluster, .self = NodeId(identity->member)};
+  ASSIGN_OR_RETURN(auto file, read_bootstrap_file(directory));
+  if (file) list_ = bootstrapped_member_list(std::move(*file), *identity);
+  return Finding::kDone;
+}
+
+Result<Finding> Participant::bootstrap(bool may_defer, const std::stop_token& stop) {
+  if (!bootstrap_) RETURN_IF_ERROR(bootstrap_.emplace(config_, log_, waiting_).open());
+  if (may_defer && defers_waiting()) return Finding::kNotYet;
+  ASSIGN_OR_RETURN(auto found, bootstrap_->run(stop));
+  if (found) {
+    list_ = std::move(*found);
+    return Finding::kDone;
   }
-  if (bootstrap_) {
-    ASSIGN_OR_RETURN(list_, bootstrap_->run(stop));
-  }
-  if (list_.is_late) {
-    bootstrap_.reset();
-    config_.joins = true;
-    return finish_start(stop);
-  }
-  // A member that has lost its data only returns with a new ID.
-  RAFT_CHECK(!list_.is_lost);
+  bootstrap_.reset();
+  config_.joins = true;
+  return Finding::kNeverRan;
+}
+
+Result<Finding> Participant::join(const std::stop_token& stop) {
+  ASSIGN_OR_RETURN(auto joined, join_cluster(config_, waiting_, log_, stop));
+  if (!joined) return Finding::kHasRun;
+  list_ = std::move(*joined);
+  return Finding::kDone;
+}
+
+Result<Finding> Participant::open_and_run() {
   RETURN_IF_ERROR(on_identified());
   ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryPrefix)));
   if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryPrefix)), *lost);
@@ -123,26 +222,10 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
       replica_->membership().peers().add_urls(member.id, member.peer_urls);
   }
   is_running_ = true;
-  return transport_->start_without_thread(
+  RETURN_IF_ERROR(transport_->start_without_thread(
       [this](NodeId from, std::vector<Message> messages) { replica_->receive(from, std::move(messages)); },
-      [this](NodeId peer) { replica_->disconnected(peer); });
-}
-
-/// Returns which member this is, except at the first start of an initial member.
-Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
-  const auto identity = config_.directory->identity();
-  if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
-  if (identity) {
-    ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
-    ASSIGN_OR_RETURN(auto file, read_bootstrap_file(*config_.directory));
-    // A repair may just have moved the state away. The members in the settings must not replace it.
-    if (const RepairRecord& repair = repairs_.record(); repair.is_under_way && repair.owner == *identity)
-      owner = {.cluster = identity->cluster, .self = NodeId(identity->member)};
-    return file ? bootstrapped_member_list(std::move(*file), *identity) : std::move(owner);
-  }
-  if (config_.has_lost_data) return MemberList{.is_lost = true};
-  ASSIGN_OR_RETURN(auto joined, join_cluster(config_, waiting_, log_, stop));
-  return joined.value_or(MemberList{.is_lost = true});
+      [this](NodeId peer) { replica_->disconnected(peer); }));
+  return Finding::kDone;
 }
 
 std::string Participant::own_file(const char* prefix) const {
@@ -155,11 +238,6 @@ void Participant::stop_transport() {
   if (transport_) transport_->stop();
 }
 
-void Participant::close_peer_port() {
-  stop_transport();
-  if (!peers_) transport_.reset();  // otherwise a replica may refer to it
-}
-
 void Participant::on_failure(const Error& error) {
   failure_ = error;
   has_failed_ = true;
@@ -169,7 +247,7 @@ void Participant::on_failure(const Error& error) {
 bool Participant::is_settled() const {
   const std::vector<MemberInfo> known = replica_->members();
   return replica_->has_leader() && has_asked_leader_ && !is_copy_ && !peers_->is_looking_up() &&
-         !repairs_.record().is_under_way && find_member(known, list_.self) != nullptr;
+         !leaves_at_ && !repairs_.record().is_under_way && find_member(known, list_.self) != nullptr;
 }
 
 Result<void> Participant::open_peer_port() {
@@ -289,7 +367,24 @@ Result<void> Participant::check_directory() const {
                                             opened_);
 }
 
-Result<void> Participant::maintain() {
+Result<void> Participant::maintain(const std::stop_token& stop) {
+  // If the program has ignored must_restart(), it must still learn that the replica has stopped.
+  if (must_restart()) return has_failed_ ? fail(failure_) : Result<void>();
+  if (stage() == Stage::kStopped) return fail(history_.error);
+  RAFT_CHECK(stage() == Stage::kRunning);
+  Result<Finding> finding = run_stage(false, stop);
+  if (!finding) {
+    const auto cause = stop.stop_requested() ? std::nullopt : find_damage_behind(finding.error());
+    refusal_.clear();
+    if (cause && try_repair({.damage = *cause, .peer_urls = {}, .has_failed = true, .stop = stop}))
+      finding = Finding::kMustRestart;
+  } else if (*finding == Finding::kNotYet && repair_if_due(stop)) {
+    finding = Finding::kMustRestart;
+  }
+  return advance(finding);
+}
+
+Result<Finding> Participant::keep_running() {
   if (has_failed_ && failure_.where == LostHistory::kPlace) {
     std::string text = failure_.what + "; " + config_.wording.after_lost_history;
     if (const auto noted =
@@ -304,19 +399,77 @@ Result<void> Participant::maintain() {
   if (former_cluster_ != 0) {
     RETURN_IF_ERROR(
         config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));
-    return check_former_cluster(*config_.directory);
+    RETURN_IF_ERROR(check_former_cluster(*config_.directory));
   }
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
   if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
   if (is_copy_) maintain_copy();
-  if (repairs_.record().is_under_way && replica_->has_leader() && is_whole()) repairs_.complete(log_);
+  complete_repair();
   const std::vector<MemberInfo> known = replica_->members();
   peers_->log_names(known);
   // A new member has no table of members until it has received a snapshot.
   peers_->look_up(replica_->has_leader(),
                   std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()),
                   known.empty() ? list_.members : known, config_.now());
-  return {};
+  return Finding::kNotYet;
+}
+
+void Participant::set_damage(std::optional<Damage> damage) {
+  std::unique_lock lock(mutex_);
+  damage_ = std::move(damage);
+  const bool needs_repair = damage_.has_value();
+  lock.unlock();
+  if (needs_repair) wake();
+}
+
+std::optional<Damage> Participant::damage() const {
+  const std::lock_guard lock(mutex_);
+  return damage_;
+}
+
+/// Returns whether a repair was ordered.
+bool Participant::repair_if_due(const std::stop_token& stop) {
+  const std::optional<Damage> known = damage();
+  if (!known) {
+    refusal_.clear();
+    check_nonce_.reset();
+    return false;
+  }
+  if (config_.now() < next_repair_attempt_) return false;
+  if (!check_nonce_) check_nonce_ = config_.random();
+  // A check also fails for other reasons, such as a file that this process may not read.
+  const auto found = find_damage(*config_.directory, known->error, {.opening = known->part, .opened = {}});
+  const bool is_ordered =
+      found && try_repair({.damage = *found, .peer_urls = {}, .check_nonce = check_nonce_, .stop = stop});
+  next_repair_attempt_ = config_.now() + kRepairRetryInterval;
+  return is_ordered;
+}
+
+/// The others must learn of the damage before they are asked. Then the last one of several damaged members
+/// finds no sound one, and keeps its data.
+bool Participant::try_repair(RepairRequest request) {
+  const Damage found = request.damage;
+  {
+    const std::lock_guard lock(mutex_);
+    if (damage_ || request.has_failed) damage_ = found;
+  }
+  const std::vector<MemberInfo> known = replica_->members();
+  for (const MemberInfo& member : known.empty() ? list_.members : known) {
+    if (member.id != list_.self) request.peer_urls.append_range(config_.urls_of(member));
+  }
+  const auto ordered = request_repair(std::move(request));
+  if (!ordered && std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
+    on_repair_refused(ordered.error(), found);
+  return ordered.has_value();
+}
+
+void Participant::complete_repair() {
+  if (repairs_.record().is_under_way && replica_->has_leader() && is_whole()) {
+    repairs_.complete(log_);
+  } else if (repairs_.has_unrecorded_end() && config_.now() >= next_record_attempt_) {
+    next_record_attempt_ = config_.now() + kRepairRetryInterval;
+    static_cast<void>(repairs_.record_end());  // complete() has logged the error
+  }
 }
 
 std::function<void()> Participant::on_copy_caught_up() {
@@ -345,23 +498,31 @@ void Participant::maintain_copy() {
   }
 }
 
-/// If this server has run without its volume, or was removed and added again, a new member has
-/// taken its place. It then replaces that one in turn.
-Result<void> Participant::on_removed() {
+/// If this server has run without its volume, or was removed and added again, a new member has taken its
+/// place. It then replaces that one in turn. Only a member that knows of the removal can say that there is no
+/// such successor. Without that answer, this member asks again for a while, and for as long as it lacks the
+/// descriptors or threads to ask, because a service manager does not restart a member that was removed.
+Result<Finding> Participant::on_removed() {
   replica_->membership().confirm_removal();
-  if (is_replaced_) return {};
-  const auto has_successor = [this](const PeerPoll::Response& response) {
-    if (!response.list) return false;
-    const MemberList& list = *response.list;
-    const MemberInfo* const other = find_lost_member(list.members, config_.is_own);
-    if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
+  const std::vector<std::string> urls = config_.replace_lost_members
+                                            ? urls_to_ask(config_, peer_urls_in_settings(config_))
+                                            : std::vector<std::string>();
+  bool is_certain = urls.empty();
+  const auto has_successor = [&](const PeerPoll::Response& response) {
+    const Cause cause = response.list ? Cause::kOther : response.list.error().cause;
+    if (cause == Cause::kNoDescriptor || cause == Cause::kNoThread) leaves_at_.reset();
+    if (!response.list || response.list->cluster != list_.cluster) return false;
+    const std::vector<MemberInfo>& members = response.list->members;
+    is_certain = is_certain || (!members.empty() && find_member(members, list_.self) == nullptr);
+    const MemberInfo* const other = find_lost_member(members, config_.is_own);
+    if (other == nullptr || other->id == list_.self) return false;
     // It may not have run, or was stopped before the cluster had its name.
     if (!other->name.empty()) return other->name == config_.name;
     return !other->learner || other->promote_when_caught_up || other->replaces.has_value();
   };
-  if (!config_.replace_lost_members ||
-      !ask_peers(config_, urls_to_ask(config_, peer_urls_in_settings(config_)),
-                 encode_request(PeerRequest::kMembers), has_successor)) {
+  if (!ask_peers(config_, urls, encode_request(PeerRequest::kMembers), has_successor)) {
+    leaves_at_ = leaves_at_.value_or(config_.now() + scaled(config_, kSuccessorWaitMax));
+    if (!is_certain && config_.now() < leaves_at_) return Finding::kNotYet;
     return fail(
         ErrorCode::kMismatch, config_.data_dir,
         "this member was removed from the cluster; to add it again, " + config_.wording.after_removal);
@@ -369,8 +530,7 @@ Result<void> Participant::on_removed() {
   RETURN_IF_ERROR(config_.directory->order_set_aside());
   log_event(log_, LogLevel::kWarning, "old-data-set-aside",
             {{"msg", "this member was replaced, and joins again"}, {"data_dir", config_.data_dir}});
-  is_replaced_ = true;
-  return {};
+  return Finding::kMustRestart;
 }
 
 }  // namespace raft

@@ -1,7 +1,7 @@
-// The part of a member that takes part in the cluster: it finds out which member this is, opens the peer
-// port, answers servers that want to join, finds the other members, and notices when it must stop. Node and
-// kvd derive from it and add their storage. It uses only the machine in ClusterConfig, so the simulator runs
-// it as well.
+// Carries out the stages of a member (stage.h): it finds out which member this is, opens the peer port,
+// answers servers that want to join, finds the other members, and notices when it must stop or repair itself.
+// Node and kvd derive from it and add their storage. It uses only the machine in ClusterConfig, so the
+// simulator runs it as well.
 #pragma once
 
 #include <atomic>
@@ -28,6 +28,7 @@
 #include "libraft/lifecycle/bootstrap.h"
 #include "libraft/lifecycle/bootstrap_protocol.h"
 #include "libraft/lifecycle/repairs.h"
+#include "libraft/lifecycle/stage.h"
 
 namespace raft {
 
@@ -46,16 +47,31 @@ RAFT_EXPORT Result<void> accept_parts(const MemberDirectory& directory, const Id
 /// promised more than this one does, waits until that has passed. Records the promise of this start.
 Result<void> keep_earlier_promise(const ClusterConfig& config);
 
+/// One attempt to run a member. Whenever the life cycle returns to Stage::kPreparing, or goes to
+/// Stage::kRepairing, a new object takes over, so that nothing that the last attempt has opened stays open.
+///
 /// Used by one thread at a time. A derived class must stop its replica and the transport in its destructor.
 class RAFT_EXPORT Participant {
  public:
   using Clock = std::chrono::steady_clock;
+  /// Destroys the previous participant, if there is one, and returns a new one, which will begin with the
+  /// given stage. The caller of start() owns them.
+  using Renew = std::function<Participant&(Stage)>;
+
+  /// Goes through the stages until the last participant that `renew` has returned is running. With an empty
+  /// or damaged directory, it waits for other members until `stop` is requested, unless defers_waiting().
+  static Result<void> start(const Renew& renew, const std::stop_token& stop);
 
   virtual ~Participant() = default;
   Participant(const Participant&) = delete;
   Participant& operator=(const Participant&) = delete;
   Participant(Participant&&) = delete;
   Participant& operator=(Participant&&) = delete;
+
+  [[nodiscard]] Stage stage() const { return history_.life_cycle.stage; }
+  /// Whether the member must be stopped and started again, which sets data aside. That happens when another
+  /// member has replaced this one, or a repair is due.
+  [[nodiscard]] bool must_restart() const { return is_running_ && stage() == Stage::kPreparing; }
 
   /// Whether this member has learned that it was removed from the cluster. Thread-safe.
   [[nodiscard]] bool is_removed() const {
@@ -82,19 +98,15 @@ class RAFT_EXPORT Participant {
   /// `waiting` is told what a start waits for.
   Participant(LogSink log, WaitingSink waiting) : log_(std::move(log)), waiting_(std::move(waiting)) {}
 
-  /// The part of a start that waits for nobody.
-  Result<void> begin_start(ClusterConfig config);
-  /// The rest of it. With an empty directory, it waits for other members until `stop` is requested.
+  /// Completes a start that has returned early because of defers_waiting().
   Result<void> finish_start(const std::stop_token& stop);
   /// Must be called a few times a second after the start, unless is_settled(). After an error, or once
-  /// is_replaced(), the member must be stopped.
-  Result<void> maintain();
+  /// must_restart(), the member must be stopped. `stop` ends a wait for the members that a repair needs.
+  Result<void> maintain(const std::stop_token& stop = {});
   /// The part of it that tells whether the next start will find what was written.
   Result<void> check_directory() const;
   /// Only after the replica has stopped.
   void stop_transport();
-  /// Releases the peer port after a start has failed.
-  void close_peer_port();
 
   /// The replica has stopped. Called once, by any thread.
   void on_failure(const Error& error);
@@ -114,10 +126,12 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] bool knows_bootstrappers() const { return !bootstrappers_.empty(); }
   /// Whether start_replica() has succeeded. Thread-safe.
   [[nodiscard]] bool is_running() const { return is_running_; }
-  /// Whether the next start sets data aside, because another member has replaced this one or a repair is due.
-  [[nodiscard]] bool is_replaced() const { return is_replaced_; }
-  /// The program has ordered that itself.
-  void set_replaced() { is_replaced_ = true; }
+  /// The program has recorded that the next start sets data aside.
+  void restart() { static_cast<void>(advance(Finding::kMustRestart)); }
+  /// Says what the last check of the files has found. The member stays in service, and maintain() orders a
+  /// repair as soon as the other members allow it. These two are thread-safe.
+  void set_damage(std::optional<Damage> damage);
+  [[nodiscard]] std::optional<Damage> damage() const;
   /// For DriverParts::copy_caught_up.
   [[nodiscard]] std::function<void()> on_copy_caught_up();
   /// Whether the log is a copy that has not caught up with a leader yet.
@@ -126,12 +140,27 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] std::string own_file(const char* prefix) const;
 
  private:
-  // The steps of a start, in this order.
+  /// What one participant passes on to the next.
+  struct History {
+    LifeCycle life_cycle;
+    Error error{};                 ///< the last one
+    std::optional<Damage> damage;  ///< its cause
+  };
 
+  // What the program does in the stages of a start, in their order.
+
+  /// Stage::kPreparing. Returns the part of the situation that is known by then.
+  virtual Result<Situation> prepare() = 0;
+  /// Stage::kImporting, kRecovering and kRestoring, which make the directory that of a new cluster.
+  virtual Result<Finding> create_cluster(const std::stop_token& /*stop*/) { return Finding::kDone; }
+  /// The beginning of Stage::kIdentifying.
+  virtual ClusterConfig configure() = 0;
+  /// If true, start() returns when an empty directory would make it wait for other members.
+  [[nodiscard]] virtual bool defers_waiting() const { return false; }
   /// Checks that the settings are those of the member that owns the directory. Returns that member as it is
   /// if the directory has no file `founding`.
   virtual Result<MemberList> check_owner(const Identity& owner) = 0;
-  /// list() is known, and nothing is open yet.
+  /// The beginning of Stage::kOpening: list() is known, and nothing is open yet.
   virtual Result<void> on_identified() { return {}; }
   /// Calls claim_directory(), opens the log and the state with repair_steps(), and calls accept_parts().
   /// `is_new` says that a Bootstrap has just ended.
@@ -140,6 +169,23 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
   /// The result must be valid until the transport has stopped.
   virtual Result<RunningReplica*> start_replica() = 0;
+
+  /// Returns the damage that has made a stage of the start fail with `error`, if that is the cause.
+  virtual std::optional<Damage> find_damage_at_start(const Error& error) = 0;
+  /// Stage::kRepairing. Calls order_repair(), and returns kMustRestart, kTooFewPeers or the error of
+  /// `damage`.
+  virtual Result<Finding> repair_at_start(const Damage& damage, const std::stop_token& stop) = 0;
+
+  // What the program does while the member runs.
+
+  /// Returns the damage that has caused an error which would stop the member, if there is any.
+  virtual std::optional<Damage> find_damage_behind(const Error& error) = 0;
+  /// Calls order_repair(). If it succeeds, the member restarts.
+  virtual Result<void> request_repair(RepairRequest request) { return order_repair(config_, request, log_); }
+  /// Called when the reason for which that fails has changed.
+  virtual void on_repair_refused(const Error& refusal, const Damage& /*damage*/) {
+    log_refused_repair(log_, refusal);
+  }
 
   /// Returns what precedes the list of members in the response to a request that the program has defined.
   /// Called by any thread.
@@ -150,20 +196,32 @@ class RAFT_EXPORT Participant {
   /// Whether a repair is complete: the state is known to be correct, and the member is a voter again.
   [[nodiscard]] virtual bool is_whole() const = 0;
 
-  Result<MemberList> find_member_list(const std::stop_token& stop);
+  Result<void> run_stages(bool may_defer, const std::stop_token& stop);
+  Result<Finding> run_stage(bool may_defer, const std::stop_token& stop);
+  Result<void> advance(const Result<Finding>& finding);
+  Result<Finding> identify();
+  Result<Finding> bootstrap(bool may_defer, const std::stop_token& stop);
+  Result<Finding> join(const std::stop_token& stop);
+  Result<Finding> open_and_run();
+  Result<Finding> keep_running();
+  bool repair_if_due(const std::stop_token& stop);
+  bool try_repair(RepairRequest request);
+  void complete_repair();
   Result<void> open_peer_port();
   std::string respond_to_member_list_request(std::string_view bytes);
   std::string respond_to_bootstrap_request(const BootstrapRequest& request, std::string members);
   std::string respond_to_join_request(std::uint64_t nonce);
   [[nodiscard]] bool knows_members() const;
   void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
-  Result<void> on_removed();
+  Result<Finding> on_removed();
   void maintain_copy();
 
   const LogSink log_;
   const WaitingSink waiting_;
   const std::shared_ptr<DescriptorWait> descriptor_wait_ = std::make_shared<DescriptorWait>();
   std::function<void()> wake_ = [] {};
+  History history_;
+  Situation situation_;
   ClusterConfig config_;
   MemberList list_;
   Bootstrappers bootstrappers_;
@@ -172,7 +230,12 @@ class RAFT_EXPORT Participant {
   std::shared_ptr<void> held_directory_;  // until stop_transport()
   Repairs repairs_;
   Clock::time_point probation_end_;
-  bool is_replaced_ = false;
+  Clock::time_point next_repair_attempt_;
+  Clock::time_point next_record_attempt_;     // of the end of a repair
+  std::string refusal_;                       // of a repair, as last logged
+  std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
+  std::optional<Clock::time_point>
+      leaves_at_;  // after its removal, unless a member says whether it is replaced
   bool has_asked_leader_ = false;
   bool is_copy_ = false;  // MemberDirectory::copied_file() exists
   Clock::time_point next_copy_warning_;
@@ -184,8 +247,9 @@ class RAFT_EXPORT Participant {
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
   std::atomic<bool> is_running_ = false;
   std::atomic<bool> has_copy_caught_up_ = false;
-  std::mutex mutex_;                             // guards the following member
+  mutable std::mutex mutex_;                     // guards the following members
   std::map<std::uint64_t, bool> join_requests_;  // by nonce: whether the read for it has succeeded
+  std::optional<Damage> damage_;
 
   std::optional<Bootstrap> bootstrap_;
   std::unique_ptr<PeerTransport> transport_;

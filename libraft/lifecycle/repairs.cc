@@ -357,14 +357,20 @@ std::vector<std::string> Repairs::damaged_paths() const {
 }
 
 /// The record is updated first. If the files were removed before, a start after a crash would take the new
-/// state for the damaged one. After an error, the operator has to delete the damaged files.
+/// state for the damaged one. If they cannot be removed, the operator has to delete them.
+Result<void> Repairs::record_end() {
+  RAFT_CHECK(!record_.is_under_way);
+  has_unrecorded_end_ = true;
+  RETURN_IF_ERROR(directory_->write(kRepairsFile, encode_repair_record(record_)));
+  has_unrecorded_end_ = false;
+  for (const std::string& path : damaged_paths()) RETURN_IF_ERROR(directory_->files().remove_all(path));
+  damaged_bytes_ = 0;
+  return {};
+}
+
 void Repairs::complete(const LogSink& log) {
   record_.is_under_way = fetches_state_ = false;
-  auto done = directory_->write(kRepairsFile, encode_repair_record(record_));
-  for (const std::string& path : damaged_paths()) {
-    if (done) done = directory_->files().remove_all(path);
-  }
-  if (done) damaged_bytes_ = 0;
+  const auto done = record_end();
   log_event(log, LogLevel::kWarning, "repair-completed",
             {{"msg", "this member has sound data again"},
              {"action",

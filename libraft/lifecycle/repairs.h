@@ -22,9 +22,6 @@ RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerR
 /// Returns nothing if `bytes` is malformed.
 RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
 
-/// Maximum number of repairs in one start. A repair of the state may find that the log is damaged too.
-inline constexpr int kRepairsOfStartMax = 2;
-
 /// What a start has learned about the log and the state before it has failed.
 struct OpenAttempt {
   std::optional<DamagedPart> opening;  ///< the part that was being opened
@@ -84,6 +81,10 @@ class RAFT_EXPORT Repairs {
 
   /// Ends the repair, and removes the damaged files. The member must be a voter with a verified state.
   void complete(const LogSink& log);
+  /// Whether complete() could not record the end, for example because the disk was full.
+  [[nodiscard]] bool has_unrecorded_end() const { return has_unrecorded_end_; }
+  /// Tries that again, and then removes the damaged files.
+  Result<void> record_end();
 
  private:
   [[nodiscard]] std::vector<std::string> damaged_paths() const;
@@ -94,6 +95,7 @@ class RAFT_EXPORT Repairs {
   RepairRecord record_;
   OpenAttempt attempt_;
   bool fetches_state_ = false;
+  bool has_unrecorded_end_ = false;
   std::uint64_t damaged_bytes_ = 0;
 };
 

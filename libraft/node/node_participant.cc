@@ -3,7 +3,6 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
-#include <iterator>
 #include <random>
 #include <ranges>
 #include <thread>
@@ -11,6 +10,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/format.h"
+#include "libraft/core/effects.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
@@ -35,8 +35,6 @@ constexpr const char* kAloneWithoutData =
     "the directory is empty, and `members` lists only this node, which may have lost the data of a cluster; "
     "to "
     "join that again, list all members; to create a new cluster, start it once with bootstrap_expect = 1";
-
-constexpr std::chrono::seconds kRepairRetryInterval{3};
 
 /// The first byte of a PeerMessage with the URLs of its sender.
 constexpr std::string_view kUrlsMessage = "\x01";
@@ -144,7 +142,7 @@ std::shared_ptr<Driver> NodeParticipant::make_driver() {
 
 /// Nodes may know each other by different addresses: one listens on all interfaces, or is behind a proxy. So
 /// they compare only IDs, and an address in the options is preferred to all others.
-ClusterConfig NodeParticipant::make_config() const {
+ClusterConfig NodeParticipant::configure() {
   const std::string name = member_name(options_.self);
   const std::string token = std::to_string(options_.cluster_id);
   const std::vector<Url> own =
@@ -194,19 +192,14 @@ ClusterConfig NodeParticipant::make_config() const {
   return config;
 }
 
-Result<bool> NodeParticipant::prepare() {
+Result<Situation> NodeParticipant::prepare() {
   RETURN_IF_ERROR(check_node_options(options_));
-  ClusterConfig config = make_config();
-  RETURN_IF_ERROR(check_peer_port(config, log()));
+  RETURN_IF_ERROR(check_peer_port(configure(), log()));
   RETURN_IF_ERROR(directory_->update());
   RETURN_IF_ERROR(legacy::convert_node(*directory_, directory_->configured(), log()));
   RETURN_IF_ERROR(directory_->prepare());
   RETURN_IF_ERROR(check_former_cluster(*directory_));
-  RETURN_IF_ERROR(begin_start(std::move(config)));
-  const auto identity = directory_->identity();
-  if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
-  return !identity &&
-         (options_.joins || listed_.size() > 1 || !cluster_config().objection_to_bootstrap.empty());
+  return Situation();
 }
 
 Result<void> NodeParticipant::open(const std::stop_token& stop) {
@@ -216,20 +209,23 @@ Result<void> NodeParticipant::open(const std::stop_token& stop) {
   return {};
 }
 
-Result<void> NodeParticipant::order_repair_for(const Error& error) {
-  if (!check_node_options(options_)) return fail(error);
-  auto damage = find_damage(*directory_, error, repairs().attempt());
-  // Either this file is damaged, or the options are wrong. The others can tell, but a mistake must not wait.
-  const bool is_certain = damage.has_value();
-  if (!damage && directory_->is_about_options(error))
-    damage = Damage{.part = DamagedPart::kLog, .error = error, .needed = {}};
-  if (!damage) return fail(error);
-  close_peer_port();
-  const auto ordered =
-      order_repair(make_config(), {.damage = *damage, .peer_urls = {}, .is_starting = is_certain}, log());
-  if (ordered) return {};
+std::optional<Damage> NodeParticipant::find_damage_at_start(const Error& error) {
+  if (!check_node_options(options_)) return std::nullopt;
+  auto found = find_damage(*directory_, error, repairs().attempt());
+  if (found || !directory_->is_about_options(error)) return found;
+  return Damage{.part = DamagedPart::kLog, .error = error, .needed = {}};
+}
+
+/// If the options differ from their record, either that file is damaged or the options are wrong. The others
+/// can tell, but a mistake must not wait for them.
+Result<Finding> NodeParticipant::repair_at_start(const Damage& found, const std::stop_token& stop) {
+  const bool is_certain =
+      !directory_->is_about_options(found.error) || find_damage(*directory_, found.error, {});
+  const auto ordered = order_repair(
+      configure(), {.damage = found, .peer_urls = {}, .is_starting = is_certain, .stop = stop}, log());
+  if (ordered) return Finding::kMustRestart;
   if (is_certain) log_refused_repair(log(), ordered.error());
-  return fail(error);
+  return fail(found.error);
 }
 
 /// Each check has an Env of its own, because every error in that of the node is final.
@@ -246,7 +242,7 @@ void NodeParticipant::save_state_if_damaged() {
           {"action", "check its disk"}});
 }
 
-std::optional<Damage> NodeParticipant::find_damage_of_log() {
+std::optional<Damage> NodeParticipant::check_log() {
   const DirectReads from_disk;
   const auto env = make_checking_env();
   check_requests_.begin_check();
@@ -258,16 +254,15 @@ std::optional<Damage> NodeParticipant::find_damage_of_log() {
   });
   if (from_disk.has_fallen_back() && !std::exchange(has_logged_fallback_, true))
     report(LogLevel::kInfo, "direct-reads-unavailable", {{"msg", std::string(kNoDirectReadsText)}});
-  if (verified) has_sound_log_ = true;
   // A copy that has taken the place of the directory is a mistake, and no damage.
-  std::optional<Damage> damage;
+  std::optional<Damage> found;
   if (!verified && directory_->inodes() == inodes_)
-    damage =
+    found =
         find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
-  // The others must learn of it before they are asked (libraft/repair/README.md).
-  if (damage) has_sound_log_ = false;
-  check_requests_.end_check(verified.has_value() || damage.has_value(), cluster_config().now());
-  return damage;
+  const bool is_complete = verified || found;
+  if (is_complete) set_damage(found);
+  check_requests_.end_check(is_complete, cluster_config().now());
+  return found;
 }
 
 bool NodeParticipant::request_check(std::uint64_t nonce) {
@@ -276,48 +271,19 @@ bool NodeParticipant::request_check(std::uint64_t nonce) {
   return false;
 }
 
-bool NodeParticipant::order_repair_if_damaged(bool has_failed, const std::stop_token& stop) {
-  const std::optional<Damage> damage = find_damage_of_log();
-  if (!damage || has_failed) {
-    check_nonce_.reset();
-  } else if (!check_nonce_) {
-    check_nonce_ = environment_.random();
-  }
-  awaited_repair_.reset();
-  return damage && attempt_repair(*damage, has_failed, stop);
+/// Entries that the cluster has lost must stay, even if the files around them are damaged.
+std::optional<Damage> NodeParticipant::find_damage_behind(const Error& error) {
+  return is_removed() || error.where == LostHistory::kPlace ? std::nullopt : check_log();
 }
 
-bool NodeParticipant::retry_repair_if_due(const std::stop_token& stop) {
-  return awaited_repair_ && cluster_config().now() >= awaited_repair_->retry_at &&
-         attempt_repair(awaited_repair_->damage, false, stop);
-}
-
-bool NodeParticipant::attempt_repair(Damage damage, bool has_failed, const std::stop_token& stop) {
-  const std::optional<AwaitedRepair> before = std::exchange(awaited_repair_, std::nullopt);
-  RepairRequest request{
-      .damage = damage, .peer_urls = {}, .has_failed = has_failed, .check_nonce = check_nonce_, .stop = stop};
-  for (const MemberInfo& member : known_members())
-    std::ranges::copy(cluster_config().urls_of(member), std::back_inserter(request.peer_urls));
-  const auto ordered = order_repair(cluster_config(), request, log());
-  if (ordered) return true;
-  const Error& refusal = ordered.error();
-  const bool is_new = !before || before->refusal != refusal.text();
-  if (is_new && refusal.code == ErrorCode::kTimeout) {
-    log_refused_repair(log(), refusal);
-  } else if (is_new) {
-    // No other event of a node names the damage, so even one without peers logs this.
-    report(LogLevel::kError, "repair-refused", {{"msg", refusal.text()}, {"error", damage.error.text()}});
-  }
-  if (refusal.code == ErrorCode::kTimeout || refusal.code == ErrorCode::kUnavailable) {
-    awaited_repair_ = AwaitedRepair{.damage = std::move(damage),
-                                    .refusal = refusal.text(),
-                                    .retry_at = cluster_config().now() + kRepairRetryInterval};
-  }
-  return false;
+/// No other event of a node names the damage, so even one without peers logs it.
+void NodeParticipant::on_repair_refused(const Error& refusal, const Damage& found) {
+  if (refusal.code == ErrorCode::kTimeout) return log_refused_repair(log(), refusal);
+  report(LogLevel::kError, "repair-refused", {{"msg", refusal.text()}, {"error", found.error.text()}});
 }
 
 Soundness NodeParticipant::soundness() const {
-  return has_sound_log_ ? Soundness{.has_sound_log = true, .sound_state = driver_->applied()} : Soundness();
+  return damage() ? Soundness() : Soundness{.has_sound_log = true, .sound_state = driver_->applied()};
 }
 
 bool NodeParticipant::is_whole() const {

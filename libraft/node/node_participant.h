@@ -67,21 +67,14 @@ class NodeParticipant : public Participant, public RunningReplica {
   [[nodiscard]] MembershipManager& membership() override { return *membership_; }
 
  protected:
-  /// Checks the options, the port and the directory. Returns whether open() needs other members.
-  Result<bool> prepare();
+  /// Follows Participant::start(). Completes the start if that has deferred a wait, and admits requests.
   Result<void> open(const std::stop_token& stop);
-  /// After one of these two has failed with `error`. If damage is the cause, orders its repair, which another
-  /// object carries out. Otherwise returns the error.
-  Result<void> order_repair_for(const Error& error);
-  /// The same for a node that is open: verifies its log and its identity, and returns whether a repair was
-  /// ordered. If it `has_failed`, it waits some seconds for the others.
-  bool order_repair_if_damaged(bool has_failed, const std::stop_token& stop);
-  /// If that function has had to wait for other members, asks them again from time to time, without verifying
-  /// the log again. Returns whether a repair was ordered.
-  bool retry_repair_if_due(const std::stop_token& stop);
+  /// Verifies the log and the identity of a node that is open. If they are damaged, maintain() orders a
+  /// repair.
+  std::optional<Damage> check_log();
   /// The state of the program is sound, so the file `state` needs no other member.
   void save_state_if_damaged();
-  /// Whether another member waits for the check in order_repair_if_damaged().
+  /// Whether another member waits for check_log().
   [[nodiscard]] bool is_check_requested() const { return check_requests_.needs_check(); }
   [[nodiscard]] bool is_open() const { return is_open_; }
   [[nodiscard]] bool holds_requests() const { return is_holding_; }
@@ -93,17 +86,16 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// Passes the request with this number to the driver, and returns whether that has room for it.
   using Submit = std::function<bool(std::uint64_t number)>;
 
-  /// A repair that waits for other members.
-  struct AwaitedRepair {
-    Damage damage;
-    std::string refusal;  ///< as last logged
-    std::chrono::steady_clock::time_point retry_at;
-  };
-
   // Participant
+  Result<Situation> prepare() override;
+  ClusterConfig configure() override;
   Result<MemberList> check_owner(const Identity& owner) override;
   Result<void> open_storage(bool is_new) override;
   Result<RunningReplica*> start_replica() override;
+  std::optional<Damage> find_damage_at_start(const Error& error) override;
+  Result<Finding> repair_at_start(const Damage& found, const std::stop_token& stop) override;
+  std::optional<Damage> find_damage_behind(const Error& error) override;
+  void on_repair_refused(const Error& refusal, const Damage& found) override;
   Soundness soundness() const override;
   bool is_whole() const override;
 
@@ -132,11 +124,8 @@ class NodeParticipant : public Participant, public RunningReplica {
     log_event(log(), level, event, fields);
   }
 
-  [[nodiscard]] ClusterConfig make_config() const;
   [[nodiscard]] std::vector<MemberInfo> initial_members() const;
   Result<OpenedParts> check_stored_state();
-  [[nodiscard]] std::optional<Damage> find_damage_of_log();
-  bool attempt_repair(Damage damage, bool has_failed, const std::stop_token& stop);
   [[nodiscard]] DriverEvents events();
   void on_members_changed();
   void request(Submit submit, Node::Done done);
@@ -159,13 +148,10 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::mutex proposals_mutex_;  // guards proposals_
   ProposedWrites proposals_{{.timeout = options_.request_timeout, .keeps_order = true}};
 
-  MemberDirectory::Inodes inodes_;            // when the storage was opened
-  std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
-  std::optional<AwaitedRepair> awaited_repair_;
+  MemberDirectory::Inodes inodes_;  // when the storage was opened
   CheckRequests check_requests_;
   bool has_logged_fallback_ = false;              // from O_DIRECT
   std::atomic<std::size_t> waiting_readers_ = 0;  // of read_state()
-  std::atomic<bool> has_sound_log_ = true;
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_holding_ = true;
   std::mutex held_mutex_;  // guards the following member, and changes of is_holding_

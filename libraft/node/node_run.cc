@@ -5,7 +5,6 @@
 
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
-#include "libraft/core/effects.h"
 
 namespace raft {
 namespace {
@@ -18,28 +17,35 @@ constexpr std::chrono::milliseconds kMaintenanceInterval{100};
 
 Result<std::unique_ptr<NodeRun>> NodeRun::start(const NodeOptions& options, const ProgramState& state,
                                                 const std::shared_ptr<Driver>& driver) {
-  for (int repairs = 0;; ++repairs) {
-    auto run = std::make_unique<NodeRun>(options, state, NodeEnvironment::of_this_machine(), driver);
-    const auto begun = run->begin();
-    if (begun) return run;
-    if (repairs == kRepairsOfStartMax) return fail(begun.error());
-    RETURN_IF_ERROR(run->order_repair_for(begun.error()));
-  }
+  std::unique_ptr<NodeRun> run;
+  const auto renew = [&](Stage /*stage*/) -> Participant& {
+    run.reset();  // first, because all runs share the driver
+    run = std::make_unique<NodeRun>(options, state, NodeEnvironment::of_this_machine(), driver);
+    run->set_wake([&waiter = run->maintenance_] { waiter.wake(); });
+    return *run;
+  };
+  RETURN_IF_ERROR(Participant::start(renew, {}));
+  RETURN_IF_ERROR(run->begin());
+  return run;
+}
+
+/// A program may start all its nodes on one thread, so only a node that needs no others may keep it waiting.
+bool NodeRun::defers_waiting() const {
+  const ClusterConfig& config = cluster_config();
+  return config.joins || config.initial_cluster.size() > 1 || !config.objection_to_bootstrap.empty();
 }
 
 Result<void> NodeRun::begin() {
-  set_wake([this] { maintenance_.wake(); });
-  ASSIGN_OR_RETURN(const bool needs_others, prepare());
-  const auto open_and_run = [this](const std::stop_token& stop) {
+  const auto finish = [this](const std::stop_token& stop) {
     Result<void> opened = open(stop);
     if (opened) descriptor_wait()->resume();
     return opened;
   };
-  if (!needs_others) return open_and_run({});
-  const auto join = [this, open_and_run](const std::stop_token& stop) {
-    if (const auto opened = open_and_run(stop); !opened && !stop.stop_requested()) end(opened.error());
+  if (stage() == Stage::kRunning) return finish({});
+  const auto body = [this, finish](const std::stop_token& stop) {
+    if (const auto opened = finish(stop); !opened && !stop.stop_requested()) end(opened.error());
   };
-  ASSIGN_OR_RETURN(joiner_, start_thread("raft-join", join));
+  ASSIGN_OR_RETURN(joiner_, start_thread("raft-join", body));
   return {};
 }
 
@@ -53,22 +59,19 @@ NodeRun::End NodeRun::maintain_until(const std::stop_token& stop) {
   // A failure is recorded and reported even if the program stops the node at once.
   while (!stop.stop_requested() || (is_open() && failure() != nullptr)) {
     check_held_requests();
-    if (const auto maintained = is_open() ? maintain() : Result<void>(); !maintained) {
-      const Error& error = maintained.error();
-      // Entries that the cluster has lost must stay, even if the files around them are damaged.
-      const bool may_repair = !stop.stop_requested() && !is_removed() && error.where != LostHistory::kPlace;
-      return may_repair && order_repair_if_damaged(true, stop) ? end_for_repair() : end(error);
-    }
-    if (is_replaced()) {
-      return end({ErrorCode::kMismatch, options().directory,
-                  "has the data of a member that was replaced; start the node again, and it joins without "
-                  "this data"});
+    if (is_open()) {
+      if (const auto maintained = maintain(stop); !maintained) return end(maintained.error());
+      if (must_restart() && !is_removed()) return end_for_repair();
+      if (must_restart()) {
+        return end({ErrorCode::kMismatch, options().directory,
+                    "has the data of a member that was replaced; start the node again, and it joins without "
+                    "this data"});
+      }
     }
     if (is_check_due()) {
-      if (order_repair_if_damaged(false, stop)) return end_for_repair();
+      static_cast<void>(check_log());
       save_state_if_damaged();
     }
-    if (retry_repair_if_due(stop)) return end_for_repair();
     // While it writes, a node must soon notice that its directory is gone.
     const Index before = std::exchange(applied, driver().applied());
     const bool was_woken = is_idle && !is_idle_;
@@ -91,7 +94,7 @@ bool NodeRun::is_check_due() {
 
 /// A removal is no failure: the program has asked for it.
 NodeRun::End NodeRun::end(const Error& error) {
-  const bool has_failed = failure() != nullptr || is_replaced() || !is_removed();
+  const bool has_failed = failure() != nullptr || must_restart() || !is_removed();
   log_event(log(), has_failed ? LogLevel::kError : LogLevel::kInfo, "node-stopped",
             {{"reason", error.text()}});
   has_left_ = !has_failed;

@@ -40,6 +40,7 @@ class NodeRun final : public NodeParticipant {
   [[nodiscard]] bool ends_for_repair() const { return ends_for_repair_; }
 
  private:
+  [[nodiscard]] bool defers_waiting() const override;
   Result<void> begin();
   End end(const Error& error);
   End end_for_repair();

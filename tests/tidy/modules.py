@@ -76,7 +76,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/lifecycle/bootstrap_protocol.", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/replica/replica.", "tools/backups/service/steps/")
+PURE = ("libraft/core/", "libraft/lifecycle/bootstrap_protocol.", "libraft/lifecycle/stage.", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/replica/replica.", "tools/backups/service/steps/")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",

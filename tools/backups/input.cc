@@ -17,7 +17,6 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/core/snapshot.h"
-#include "tools/backups/backups.h"
 #include "tools/backups/current_member.h"
 #include "tools/backups/place.h"
 #include "tools/common/cluster/connection.h"

@@ -14,7 +14,7 @@ constexpr std::size_t kValueCacheBytes = 4096;
 constexpr std::uint64_t kPriorities = 3;
 constexpr Micros kClockDifference = 300 * kMillisecond;
 constexpr Micros kServerRestartTypical = 500 * kMillisecond;
-/// Between the calls of Participant::tick(), and between handshakes.
+/// Between the calls of KvParticipant::tick(), and between handshakes.
 constexpr Micros kMainThreadInterval = 900 * kMillisecond;
 
 std::chrono::milliseconds milliseconds_of(Micros time) {
@@ -58,7 +58,10 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
   environment.transport = [this](raft::AsioTransportOptions options) {
     return std::make_unique<PeerPort>(*this, std::move(options));
   };
-  environment.member_list_client = [this](const auto& /*tls*/) {
+  environment.member_list_client =
+      [this](const auto& /*tls*/) -> raft::Result<std::unique_ptr<raft::MemberListClient>> {
+    if (context_.queue.now() < requests_fail_until_)
+      return raft::fail(raft::ErrorCode::kUnavailable, "a request", "cannot be sent", request_failure_);
     return std::make_unique<ListClient>(*this);
   };
   replace_disk(std::make_unique<Disk>());
@@ -155,7 +158,7 @@ void Server::create_participant() {
   config_ = settings_;
   events_.configure(config_);
   const auto ignore = [](const std::string&) {};
-  participant_ = std::make_unique<kv::member::Participant>(
+  participant_ = std::make_unique<kv::member::KvParticipant>(
       config_,
       raft::event_sink([this](raft::LogLevel, std::string_view event, const raft::LogFields& fields) {
         on_log_event(event, fields);
@@ -163,27 +166,24 @@ void Server::create_participant() {
       kv::member::StartProgress{.step = ignore, .waiting = ignore}, adjustments());
 }
 
-/// As kv::member::Member::start() does. But the operator stops a damaged member that waits for too long.
+/// The operator stops a damaged member that waits for too long. After a simulated fault of the disk, an error
+/// says nothing about the files, and the process is restarted instead.
 raft::Result<void> Server::start_member() {
   constexpr Micros kPatience = 150 * kSecond;
-  const Micros began = context_.queue.now();
-  for (int repairs = 0;;) {
-    auto started = kv::member::prepare_start(config_, {}, {});
-    if (started) started = participant_->start({});
-    if (started || disk_->fault_happened() || repairs == raft::kRepairsOfStartMax) return started;
-    const raft::OpenAttempt attempt = participant_->repairs().attempt();
-    if (!raft::find_damage(kv::MemberFiles(config_.directory()), started.error(), attempt)) return started;
+  std::stop_source stop;
+  std::optional<Micros> gives_up_at;
+  const auto renew = [&, is_first = true](raft::Stage stage) mutable -> raft::Participant& {
+    if (stage == raft::Stage::kRepairing) {
+      gives_up_at = gives_up_at.value_or(context_.queue.now() + kPatience);
+      if (disk_->fault_happened() || context_.queue.now() > gives_up_at) stop.request_stop();
+    }
+    if (std::exchange(is_first, false)) return *participant_;  // start() has created it
     participant_.reset();
     Disk::run_background();
     create_participant();
-    const auto ignore = [](const std::string&) {};
-    const raft::LogSink no_log = [](raft::LogLevel, std::string_view) {};
-    ASSIGN_OR_RETURN(const bool is_ordered,
-                     kv::member::order_repair_after_start(config_, started.error(), attempt, no_log,
-                                                          {.step = ignore, .waiting = ignore}, {}));
-    if (is_ordered) ++repairs;
-    if (!is_ordered && context_.queue.now() > began + kPatience) return started;
-  }
+    return *participant_;
+  };
+  return raft::Participant::start(renew, stop.get_token());
 }
 
 void Server::start() {

@@ -54,6 +54,11 @@ class Server {
   void start_later();
   /// No process starts before this time, as on a machine that is slow to boot.
   void boot_at(Micros time) { boots_at_ = time; }
+  /// Until this time, its requests to the peer ports of other servers fail with an error of this cause.
+  void fail_requests_until(Micros time, raft::Cause cause) {
+    requests_fail_until_ = time;
+    request_failure_ = cause;
+  }
   /// Ends the process immediately, and cuts the power of the disk.
   void end_process();
   /// The same, but the disk works again.
@@ -87,7 +92,7 @@ class Server {
   [[nodiscard]] Server* find(const std::string& host) const { return events_.find(host); }
 
   /// Null if there is no process.
-  [[nodiscard]] const kv::member::Participant* participant() const { return participant_.get(); }
+  [[nodiscard]] const kv::member::KvParticipant* participant() const { return participant_.get(); }
   /// Changes whenever a process ends, and is never 0.
   [[nodiscard]] std::uint64_t process() const { return process_; }
   [[nodiscard]] bool is_paused() const { return member_ != nullptr && member_->is_paused(); }
@@ -125,7 +130,9 @@ class Server {
 
   std::uint64_t process_ = 1;
   kv::member::Config config_;  // of the process
-  std::unique_ptr<kv::member::Participant> participant_;
+  Micros requests_fail_until_ = 0;
+  raft::Cause request_failure_ = raft::Cause::kOther;
+  std::unique_ptr<kv::member::KvParticipant> participant_;
   PeerPort* port_ = nullptr;
   Fiber main_thread_;
   std::uint64_t turn_ = 0;     // changes whenever the main thread runs

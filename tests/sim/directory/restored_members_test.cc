@@ -264,7 +264,7 @@ raft::Result<void> Host::run() {
   const kv::MemberFiles files(config.directory());
   if (files.has(raft::kIdentityFile)) {
     ASSIGN_OR_RETURN(const auto started, kv::member::start_restored(config, no_log, progress, {}));
-    is_late = started == kv::member::RestoredStart::kIsLate;
+    is_late = started == raft::Finding::kMustRestart;
   } else {
     is_late = true;
   }

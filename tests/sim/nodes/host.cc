@@ -29,11 +29,10 @@ class Host::Process final : private raft::MemoryState, public raft::NodeParticip
   using NodeParticipant::is_open;
   using NodeParticipant::list;
 
-  /// Ends only with an error.
+  /// Follows Participant::start(). Ends only with an error.
   raft::Result<void> run() {
-    RETURN_IF_ERROR(prepare());
     RETURN_IF_ERROR(open({}));
-    for (; !is_replaced(); host_.sleep(kMaintenanceInterval)) {
+    for (; !must_restart(); host_.sleep(kMaintenanceInterval)) {
       host_.port->dial();
       RETURN_IF_ERROR(maintain());
     }
@@ -125,10 +124,9 @@ Host::~Host() {
   stop();
 }
 
-void Host::start() {
-  if (process_) return;
-  error.reset();
-  successes = failures = 0;
+void Host::create_process() {
+  process_.reset();
+  raft::testing::FaultEnv::run_background();
   process_ = std::make_unique<Process>(
       *this,
       raft::NodeEnvironment{
@@ -141,7 +139,23 @@ void Host::start() {
           .member_list_client = [this](const auto& /*tls*/) { return std::make_unique<ListClient>(*this); },
           .disk = &disk,
           .has_threads = false});
-  main_thread_.prepare([this] { error = process_->run().error(); });
+}
+
+raft::Result<void> Host::run() {
+  const auto renew = [this, is_first = true](raft::Stage /*stage*/) mutable -> raft::Participant& {
+    if (!std::exchange(is_first, false)) create_process();
+    return *process_;
+  };
+  RETURN_IF_ERROR(raft::Participant::start(renew, {}));
+  return process_->run();
+}
+
+void Host::start() {
+  if (process_) return;
+  error.reset();
+  successes = failures = 0;
+  create_process();
+  main_thread_.prepare([this] { error = run().error(); });
   wakes_at_ = 0;
   work();
 }

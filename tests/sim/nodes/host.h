@@ -64,6 +64,8 @@ class Host {
  private:
   class Process;
 
+  void create_process();
+  raft::Result<void> run();
   void drive();
 
   World& world_;

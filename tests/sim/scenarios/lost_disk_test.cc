@@ -305,6 +305,25 @@ TEST(Volume, ThatReturnsAfterItsMemberWasReplacedIsSetAside) {
   });
 }
 
+TEST(Volume, ThatReturnsIsSetAsideAlthoughItsMemberCannotAskForASuccessorAtFirst) {
+  for_grown_clusters([](Scenario& s, NodeId /*first*/) {
+    Servers& servers = s.cluster().servers();
+    const std::uint64_t seed = s.cluster().options().seed;
+    const NodeId old = servers.address(seed % 3);
+    Server& host = s.cluster().node(old)->host();
+    await(s, "the others do not have the data", [&] { return servers.unmount(old); });
+    await(s, "the member is not replaced", [&] { return servers.mount_again(); });
+    // A lack of descriptors may last longer than any other failure.
+    const Micros lasts = (seed % 2 == 0 ? 30 : 8) * kSecond;
+    host.fail_requests_until(s.cluster().now() + lasts,
+                             seed % 2 == 0 ? raft::Cause::kNoDescriptor : raft::Cause::kOther);
+    s.cluster().run_for(lasts);
+    await(s, "the server does not join again", [&] { return servers.complete(); });
+    s.cluster().run_for(10 * kSecond);
+    EXPECT_EQ(count_of(s, CoverageEvent::kOldDataSetAside), 1U);
+  });
+}
+
 TEST(Restore, MembersOfTheEarlierClusterDoNotStopASingleRestoredMember) {
   SimOptions options = fault_free_options(1);
   EventQueue queue;

@@ -271,7 +271,8 @@ raft::Result<raft::RunningReplica*> KvParticipant::start_replica() {
 
 raft::Result<void> KvParticipant::tick() {
   RETURN_IF_ERROR(maintain());
-  if (!must_restart() && has_diverged_.exchange(false)) on_diverged();
+  if (must_restart() || is_removed()) return {};
+  if (has_diverged_.exchange(false)) on_diverged();
   if (must_restart()) return {};
   if (peer_urls_updated_.exchange(false)) {
     // If the process crashes before this, the next start finds that the cluster already has the new URLs.

@@ -21,7 +21,7 @@
 
 namespace raft {
 
-/// Is told what a start waits for, again and again while it waits.
+/// Called repeatedly with the reason why a start is waiting.
 using WaitingSink = std::function<void(const std::string& reason)>;
 
 /// Asks several peers at the same time, so that one that is silent, or whose name is slow to resolve, does
@@ -67,6 +67,8 @@ class RAFT_EXPORT PeerPoll {
   void add(const std::string& peer, std::vector<Url> urls);
   /// Has next() ask the peer again at this time, or as soon after it as its last response has arrived.
   void ask_again(const std::string& peer, Clock::time_point time);
+  /// The last response came from the wrong server, which counts as a failure.
+  void try_next_url(const std::string& peer) { ++peers_.at(peer).failures; }
   /// Calls open(), and asks those of the URLs that are not being asked already. Each is a peer, named by its
   /// text.
   Result<void> ask(const std::vector<std::string>& urls);

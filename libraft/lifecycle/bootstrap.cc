@@ -176,7 +176,7 @@ Result<std::optional<MemberList>> Bootstrap::run(const std::stop_token& stop) {
   RETURN_IF_ERROR(poll_.wait(steps, waiting_, log_, stop));
   if (was_added_) return std::nullopt;
   // The other members must not be told of a cluster that this one could forget.
-  RAFT_CHECK(file_.state == protocol_->state() && (joined_ || may_bootstrap()));
+  RAFT_CHECK(file_.state == protocol_->state());
   MemberList member_list = joined_ ? std::move(*joined_) : initial_;
   if (!joined_) member_list.cluster = *protocol_->cluster();
   RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
@@ -269,6 +269,7 @@ void Bootstrap::on_response(Peer& peer, const Result<std::string>& bytes) {
   const auto ignore = [&](std::string problem) {
     peer.problem = std::move(problem);
     if (peer.member) protocol_->on_silence(*peer.member);
+    if (bytes) poll_.try_next_url(peer.key);
   };
   if (!response) return ignore(response.error().what);
   const BootstrapReport& report = response->report;
@@ -287,8 +288,10 @@ void Bootstrap::on_response(Peer& peer, const Result<std::string>& bytes) {
   } else if (report.cluster && is_of_other_cluster(config_, token_, *response)) {
     peer.problem = "it belongs to cluster " + describe(NodeId(*report.cluster)) + ", which has another " +
                    config_.wording.token + " or " + config_.wording.initial_cluster;
+    poll_.try_next_url(peer.key);
   } else if (report.cluster) {
     peer.problem = on_cluster(report, response->member_list);
+    if (!peer.problem.empty()) poll_.try_next_url(peer.key);
   }
 }
 

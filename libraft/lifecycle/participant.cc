@@ -98,7 +98,7 @@ Result<void> Participant::start(const Renew& renew, const std::stop_token& stop)
   }
 }
 
-/// The directory was empty, so an error is no reason for a repair.
+/// The directory was empty, so there is nothing to repair. After any error, the caller ends the member.
 Result<void> Participant::finish_start(const std::stop_token& stop) {
   return stage() == Stage::kRunning ? Result<void>() : run_stages(false, stop);
 }
@@ -378,7 +378,7 @@ Result<void> Participant::maintain(const std::stop_token& stop) {
     refusal_.clear();
     if (cause && try_repair({.damage = *cause, .peer_urls = {}, .has_failed = true, .stop = stop}))
       finding = Finding::kMustRestart;
-  } else if (*finding == Finding::kNotYet && repair_if_due(stop)) {
+  } else if (*finding == Finding::kNotYet && !is_removed() && repair_if_due(stop)) {
     finding = Finding::kMustRestart;
   }
   return advance(finding);

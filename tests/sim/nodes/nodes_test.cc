@@ -144,6 +144,23 @@ void change_leaders_under_load(World& world) {
   for (auto& [name, host] : world.hosts) ASSERT_TRUE(writes(host)) << name;
 }
 
+TEST(SimulatedNodes, OneThatMissesTheEndOfTheBootstrapTakesItsPlaceAlsoAsAJoiningOne) {
+  int interrupted = 0;
+  for_seeds(3, [&](World& world) {
+    const auto has_identity = [&](int id) { return world.host(id).disk.FileExists("/node/identity"); };
+    for (int id = 1; id <= 3; ++id) world.host(id).start();
+    ASSERT_TRUE(world.run_until(kPatience, [&] { return has_identity(1) || has_identity(2); }));
+    Host& last = world.host(3);
+    if (has_identity(3)) return;
+    ++interrupted;
+    last.stop();
+    last.options.joins = true;
+    last.start();
+    EXPECT_TRUE(gets_vote(last) && writes(last));
+  });
+  EXPECT_GT(interrupted, 0);
+}
+
 TEST(SimulatedNodes, NoCommandFailsWhenLeadersCrashOrHandOver) {
   for_seeds(3, [](World& world) {
     world.is_network_ordered = true;

@@ -110,7 +110,9 @@ TEST_F(PeerPollTest, APeerIsAskedAgainOnlyAfterItsResponse) {
 TEST_F(PeerPollTest, APeerIsAskedAtTheUrlThatWorks) {
   poll_.add("a", parse_urls("http://a:1,http://a:2").value());
   for (int i = 0; i < 3; ++i) poll_.ask_again(await_response().peer, now_);
-  EXPECT_EQ(asked_, (std::vector{1, 2, 2}));
+  poll_.try_next_url("a");
+  await_response();
+  EXPECT_EQ(asked_, (std::vector{1, 2, 2, 1}));
 }
 
 TEST_F(PeerPollTest, AnInvalidUrlDoesNotKeepTheOthersFromBeingAsked) {

@@ -29,7 +29,7 @@ TEST(RepairEnd, IsRecordedAsSoonAsTheDiskAllowsIt) {
     if (line.contains("repair-completed")) has_completed = true;
   };
   NoState state;
-  ASSERT_TRUE(Node::start(options, state).value()->propose("a"));
+  ASSERT_TRUE(raft::Node::start(options, state).value()->propose("a"));
 
   const NodeDirectory directory(root.path(), {}, nullptr);
   const RepairRecord begun{.number = 1, .is_under_way = true, .part = DamagedPart::kLog};
@@ -41,7 +41,7 @@ TEST(RepairEnd, IsRecordedAsSoonAsTheDiskAllowsIt) {
     return decode_repair_record(directory.read(kRepairsFile).value().value()).value().is_under_way;
   };
 
-  const auto node = Node::start(options, state).value();
+  const auto node = raft::Node::start(options, state).value();
   ASSERT_TRUE(testing::eventually([&] { return has_completed.load(); }));
   EXPECT_TRUE(is_under_way());
   EXPECT_TRUE(std::filesystem::exists(damaged));

@@ -30,6 +30,6 @@ kvd_library(raft
   LINKS raft_node
   DESCRIPTION "Raft consensus for C++ programs that replicate a state machine"
   CLIENT_PART raft-base raft_base raft_socket_plain
-  HEADERS libraft/base/log_event.h libraft/disk/disk_env.h libraft/disk/write_behind.h libraft/log/log_store.h
-          libraft/net/asio_transport.h libraft/node/driver.h libraft/node/node.h libraft/node/options.h
-          libraft/node/snapshot.h libraft/node/state_machine.h)
+  HEADERS libraft/base/log_event.h libraft/disk/disk_env.h libraft/disk/state_database.h libraft/disk/write_behind.h
+          libraft/log/log_store.h libraft/net/asio_transport.h libraft/node/driver.h libraft/node/node.h
+          libraft/node/options.h libraft/node/snapshot.h libraft/node/state_machine.h)

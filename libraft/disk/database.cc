@@ -17,6 +17,7 @@
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/open_files.h"
+#include "libraft/disk/state_database.h"
 #include "libraft/disk/tables.h"
 
 namespace raft {
@@ -253,6 +254,10 @@ Result<void> check_tables(leveldb::Env& env, const std::string& directory, level
     if (!read && !(used && read.error().code == ErrorCode::kNotFound)) return read;
   }
   return {};
+}
+
+Result<std::unique_ptr<leveldb::DB>> open_state_database(leveldb::Env& env, const std::string& path) {
+  return open_database(database_options(&env), path, LogRecoveryMode::kPointInTime);
 }
 
 }  // namespace raft

@@ -2,9 +2,9 @@
 //   ledger DIRECTORY ID PORT...
 // A line of input is a transfer, "FROM TO AMOUNT", or the name of an account, whose balance is printed.
 // Money comes from the account "bank".
-#include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 #include <libraft/disk/disk_env.h>
+#include <libraft/disk/state_database.h>
 #include <libraft/node/node.h>
 
 #include <filesystem>
@@ -22,10 +22,9 @@ raft::Result<void> check(const leveldb::Status& status) {
 class Ledger final : public raft::DiskState {
  public:
   raft::Result<void> open(const std::string& path) {
-    leveldb::Options options;
-    options.create_if_missing = options.paranoid_checks = reads_.verify_checksums = true;
-    options.env = env_.get();
-    return check(leveldb::DB::Open(options, path, std::out_ptr(db_)));
+    reads_.verify_checksums = true;
+    ASSIGN_OR_RETURN(db_, raft::open_state_database(*env_, path));
+    return {};
   }
   raft::Result<std::int64_t> balance(const std::string& account) { return get("account/" + account); }
 
@@ -90,7 +89,6 @@ class Ledger final : public raft::DiskState {
     return row;
   }
 
-  // With LevelDB's own Env, a sync does not cover all earlier writes.
   const std::unique_ptr<leveldb::Env> env_ = raft::make_disk_env({});
   std::unique_ptr<leveldb::DB> db_;
   leveldb::ReadOptions reads_;

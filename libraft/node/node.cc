@@ -150,7 +150,7 @@ void Node::Impl::maintain(const std::stop_token& stop) {
   while (run_->maintain_until(stop) == NodeRun::End::kRepair) {
     const auto restarted = restart();
     if (restarted) continue;
-    offer(fail(restarted.error()));
+    offer(fail(final_error(restarted.error())));
     log_event(options_.log, LogLevel::kError, "node-stopped", {{"reason", restarted.error().text()}});
     if (options_.failed) options_.failed(restarted.error());
     return;

@@ -46,8 +46,9 @@ inline constexpr std::size_t kStateBytesMax = 1U << 30U;
 ///
 /// The state must store the index of a command atomically with its effects. It need not sync them: a crash
 /// may take it back to any earlier command since the last sync(), and the node then applies the later ones
-/// again. An error of any method but save() stops the member, so return the refusal of a command as its
-/// result. Thread: the node calls one method at a time, except as described for Records and writes_behind().
+/// again. An error stops the member, so return the refusal of a command as its
+/// result. From save() and its Records, only kIo and kNoSpace do; after others, the node tries again later.
+/// Thread: the node calls one method at a time, except as described for Records and writes_behind().
 /// The methods must not throw or call the node.
 class DiskState {
  public:
@@ -63,7 +64,8 @@ class DiskState {
 
   virtual ~DiskState() = default;
 
-  /// Returns the last index that was stored with a command or by load(); 0 for a new state.
+  /// Returns the last index that was stored with a command or by load(); 0 for an empty state. If a new
+  /// cluster is to begin with data, give each initial member the same data, with the index 1.
   [[nodiscard]] virtual Result<Index> last_stored() = 0;
   /// Applies a committed command. Node::propose returns the result on the member that proposed the command.
   /// The indexes increase, but have gaps.

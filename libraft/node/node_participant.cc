@@ -10,6 +10,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/format.h"
+#include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/disk_env.h"
@@ -96,6 +97,11 @@ Wording wording_of_nodes(const std::string& name) {
 }
 
 }  // namespace
+
+Error final_error(Error error) {
+  if (error.code == ErrorCode::kUnavailable) error.code = ErrorCode::kCancelled;
+  return error;
+}
 
 NodeEnvironment NodeEnvironment::of_this_machine() {
   return {.sleep = [](std::chrono::milliseconds time) { std::this_thread::sleep_for(time); },
@@ -246,11 +252,11 @@ std::optional<Damage> NodeParticipant::check_log() {
   const DirectReads from_disk;
   const auto env = make_checking_env();
   check_requests_.begin_check();
-  const Index applied = driver_->applied();
+  const Index stored = machine_->stored();
   const auto verified = verify_changing_files(options_.directory, [&]() -> Result<void> {
     ASSIGN_OR_RETURN(const Identity identity, directory_->identity());
     RETURN_IF_ERROR(directory_->check_log(identity, std::nullopt));
-    return verify_log_reaches(*env, directory_->log(), applied);
+    return verify_log_reaches(*env, directory_->log(), stored);
   });
   if (from_disk.has_fallen_back() && !std::exchange(has_logged_fallback_, true))
     report(LogLevel::kInfo, "direct-reads-unavailable", {{"msg", std::string(kNoDirectReadsText)}});
@@ -283,7 +289,7 @@ void NodeParticipant::on_repair_refused(const Error& refusal, const Damage& foun
 }
 
 Soundness NodeParticipant::soundness() const {
-  return damage() ? Soundness() : Soundness{.has_sound_log = true, .sound_state = driver_->applied()};
+  return damage() ? Soundness() : Soundness{.has_sound_log = true, .sound_state = machine_->stored()};
 }
 
 bool NodeParticipant::is_whole() const {
@@ -305,7 +311,7 @@ void NodeParticipant::release_requests() {
 
 void NodeParticipant::close(const Error& why) {
   descriptor_wait()->suspend();
-  requests_.close(why);  // first, because a stopped driver looks like a full one
+  requests_.close(final_error(why));  // first, because a stopped driver looks like a full one
   driver_->stop_threads();
   stop_transport();
   if (membership_) membership_->stop();
@@ -344,7 +350,8 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
                                   .may_be_empty = repairs().fetches_state(),
                                   .batch_applied = std::bind_front(&NodeParticipant::on_batch_applied, this),
                                   .installed = [this](Term term) { on_state_loaded(term); }};
-  if (machine.log_base == kInitialBase) {
+  // A DiskState may have begun with data that is in no log, so only a snapshot can replace a lost one.
+  if (machine.log_base == kInitialBase && (state_.is_in_memory() || !repairs().fetches_state())) {
     const NodeTable initial(initial_members());
     std::vector<NodeId> voters = initial.target().voters;
     // The leader adds those that were late, like any member that is in the table but not in the
@@ -364,33 +371,40 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   ASSIGN_OR_RETURN(const OpenedParts opened, check_stored_state());
   RETURN_IF_ERROR(accept_parts(*directory_, owner, opened, run_));
   inodes_ = directory_->inodes();
-  // The options could not tell these voters if the file `founding` were lost.
-  return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
+  if (machine_->applied() == EntryId() && !state_.is_in_memory()) return keep_replaced_state();
+  if (machine_->applied() != kInitialBase) return {};
+  // The options could not tell the voters if the file `founding` were lost, and without a checkpoint, the
+  // loss of a DiskState that has begun with data would go unnoticed.
+  const bool needs_file = state_.is_in_memory() ? has_late_members : !directory_->has("state");
+  return needs_file ? machine_->sync() : Result<void>();
 }
 
 /// A DiskState may lie outside the directory, and so outlive the log. A new member gets a snapshot, which
-/// replaces that state. Nothing shows which cluster it is from, so the node keeps a copy, unless it has set
-/// the log aside itself for a repair. A new cluster has no snapshot to offer, and must not build on such a
-/// state. Any other log that ends before the state has lost entries, which accept_parts() reports as damage.
+/// replaces that state. A new cluster has no snapshot to offer, and must not build on such a state. Any other
+/// log that ends before the state has lost entries, which accept_parts() reports as damage.
 Result<OpenedParts> NodeParticipant::check_stored_state() {
   const Index stored = machine_->stored_at_start();
   const Index last = log_store_->initial_state().last;
-  if (stored <= last) return repair_steps().opened(machine_->applied());
-  if (last == kInitialBase.index) {
-    return fail(ErrorCode::kMismatch, options_.directory,
-                formatted("belongs to a new cluster, but the state of the program has stored entry {} of an "
-                          "earlier one; put the old directory back, or start with a state whose index is 0",
-                          stored));
-  }
-  if (last != Index()) return repair_steps().opened({stored, machine_->applied().term});
-  if (!repairs().record().is_under_way) {
-    const std::string copy = directory_->path(formatted("state.replaced-at-{}", stored));
-    RETURN_IF_ERROR(machine_->copy_state_to(copy));
-    report(LogLevel::kWarning, "state-set-aside",
-           {{"msg", "this is a new member, so the state of the cluster replaces that of the program"},
-            {"copy", copy}});
-  }
-  return repair_steps().opened(machine_->applied());
+  if (stored <= last || last == Index()) return repair_steps().opened(machine_->applied());
+  if (last != kInitialBase.index) return repair_steps().opened({stored, machine_->applied().term});
+  return fail(
+      ErrorCode::kMismatch, options_.directory,
+      formatted("belongs to a new cluster, but the state of the program has stored entry {} of an earlier "
+                "one; put the old directory back, or begin the new cluster with this data by setting "
+                "its index to 1 on all nodes",
+                stored));
+}
+
+/// A snapshot is going to replace the state. Nothing shows which cluster that is from, so the node keeps a
+/// copy. A state that is being repaired may be too damaged for that.
+Result<void> NodeParticipant::keep_replaced_state() {
+  const auto copy = machine_->copy_state(describe(self()));
+  if (!copy && !repairs().fetches_state()) return fail(copy.error());
+  if (copy && !*copy) return {};
+  report(LogLevel::kWarning, "state-set-aside",
+         {{"msg", "the state of the cluster replaces that of the program"},
+          copy ? LogField{"copy", **copy} : LogField{"error", copy.error().text()}});
+  return {};
 }
 
 Result<RunningReplica*> NodeParticipant::start_replica() {
@@ -405,14 +419,17 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
   ReplicaOptions replica = options_.replica;
   replica.self = self();
   replica.seed = run_;
-  const DriverParts parts{.log = log_store_.get(),
-                          .machine = machine_.get(),
-                          .transport = &transport(),
-                          .waiter = &transport(),
-                          .has_threads = environment_.has_threads,
-                          .state_sources = repairs().state_sources(),
-                          .shares_steps = true,
-                          .copy_caught_up = on_copy_caught_up()};
+  const DriverParts parts{
+      .log = log_store_.get(),
+      .machine = machine_.get(),
+      .transport = &transport(),
+      .waiter = &transport(),
+      .has_threads = environment_.has_threads,
+      .state_sources = repairs().state_sources(),
+      .shares_steps = true,
+      .copy_caught_up = on_copy_caught_up(),
+      // An old copy of the log may have other entries than those that the state has applied.
+      .committed = is_copy() ? Index() : machine_->stored_at_start()};
   update_proposals([this](Clock::time_point) { proposals_.enter({}, false); });
   on_state_loaded(machine_->applied().term);
   ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));
@@ -443,7 +460,7 @@ DriverEvents NodeParticipant::events() {
           .failed =
               [this](const Error& error) {
                 on_failure(error);
-                requests_.close(error);
+                requests_.close(final_error(error));
               },
           // A request times out at most 2 % late.
           .sleep_max = [this] { return options_.request_timeout / 50; },

@@ -28,6 +28,10 @@
 
 namespace raft {
 
+/// Returns the error for the requests of a node that has stopped. It is never kUnavailable, which invites a
+/// program to try again.
+[[nodiscard]] Error final_error(Error error);
+
 /// The machine that a node runs on. The simulator replaces it.
 struct NodeEnvironment {
   static NodeEnvironment of_this_machine();
@@ -126,6 +130,7 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   [[nodiscard]] std::vector<MemberInfo> initial_members() const;
   Result<OpenedParts> check_stored_state();
+  Result<void> keep_replaced_state();
   [[nodiscard]] DriverEvents events();
   void on_members_changed();
   void request(Submit submit, Node::Done done);

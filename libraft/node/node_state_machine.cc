@@ -2,6 +2,8 @@
 
 #include <leveldb/env.h>
 
+#include <algorithm>
+
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
 #include "libraft/base/format.h"
@@ -255,12 +257,20 @@ Result<void> NodeStateMachine::sync() {
   return {};
 }
 
-Result<void> NodeStateMachine::copy_state_to(const std::string& path) {
-  if (options_.env->FileExists(path)) return {};
+Result<std::optional<std::string>> NodeStateMachine::copy_state(std::string_view suffix) {
   const std::lock_guard lock(storage_mutex());
+  ASSIGN_OR_RETURN(const Index index, state_->last_stored());
+  if (index == Index()) return std::nullopt;
+  const std::string path = formatted("{}.replaced-at-{}-{}", path_, index, suffix);
+  if (options_.env->FileExists(path)) return path;
   ASSIGN_OR_RETURN(auto file, save_state());
-  file.first.info.last.index = stored_at_start_;
-  return write_state(*options_.env, path, file.first, std::move(file.second));
+  file.first.info.last.index = index;
+  RETURN_IF_ERROR(write_state(*options_.env, path, file.first, std::move(file.second)));
+  return path;
+}
+
+Index NodeStateMachine::stored() const {
+  return writes_ ? std::min(writes_->stored(), applied().index) : applied().index;
 }
 
 Result<void> NodeStateMachine::verify_file(leveldb::Env& env) const {

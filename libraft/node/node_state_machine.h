@@ -98,8 +98,11 @@ class NodeStateMachine final : public StateMachine {
   /// The index that the program had stored when this was opened. The log must reach it. Only before the
   /// replica starts.
   [[nodiscard]] Index stored_at_start() const { return stored_at_start_; }
-  /// Writes the records of the state to a file, unless that exists already.
-  Result<void> copy_state_to(const std::string& path);
+  /// Writes the records of a DiskState to the file `state.replaced-at-INDEX-SUFFIX`, unless that exists
+  /// already, and returns its path. Returns nothing for an empty state.
+  Result<std::optional<std::string>> copy_state(std::string_view suffix);
+  /// The last entry whose effect the program has stored. Unlike applied(), it is never ahead of the log.
+  [[nodiscard]] Index stored() const;
   /// Checks the file that the next start would load, if there should be one.
   Result<void> verify_file(leveldb::Env& env) const;
   /// Calls `reader`. The state does not change during the call. Fails with kTimeout if the state is busy

@@ -118,7 +118,7 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   ASSIGN_OR_RETURN(
       Replica replica,
       Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()},
-                      parts.state_sources, parts.copy_caught_up != nullptr));
+                      parts.state_sources, parts.copy_caught_up != nullptr, parts.committed));
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;

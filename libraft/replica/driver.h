@@ -90,6 +90,9 @@ struct DriverParts {
   /// Set this if the log may be an old copy. Until the member has caught up with a leader, it then takes part
   /// only in elections in which it has heard from all voters. Called once when that ends. Thread: raft.
   std::function<void()> copy_caught_up = nullptr;
+  /// An entry that the program knows to be committed, although neither the log nor StateMachine::applied()
+  /// may say so. The member applies its log up to there without waiting for a leader.
+  Index committed = {};
 };
 
 /// Thread: all methods may be called from any thread.

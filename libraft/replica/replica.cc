@@ -34,7 +34,7 @@ Error mismatch_error(const SnapshotInfo& state, const LogState& log) {
 }  // namespace
 
 Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
-                                std::vector<NodeId> state_sources, bool is_copy) {
+                                std::vector<NodeId> state_sources, bool is_copy, Index committed) {
   const LogState& found = log.initial_state();
   if (state.last.index != Index() || found.base.index == Index()) state_sources.clear();
   if (!state_sources.empty()) state.last = found.base;
@@ -48,7 +48,7 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
                   .hard_state = found.hard_state,
                   .log = LogView(found.base, found.last, found.runs),
                   .applied = state.last.index,
-                  .commit = found.commit,
+                  .commit = committed <= found.last ? std::max(found.commit, committed) : found.commit,
                   .newest_time = found.newest_time,
                   .seed = options.seed,
                   .lacks_state = !state_sources.empty(),

@@ -95,9 +95,10 @@ class Replica {
  public:
   /// `log` is only used in this call. `state` is the position of the state machine. Fails
   /// with kInvalidArgument for invalid options, and with kCorruption if the log and the state do not belong
-  /// together. For `state_sources` and `is_copy`, see DriverParts.
+  /// together. For the other arguments, see DriverParts.
   static Result<Replica> create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
-                                std::vector<NodeId> state_sources = {}, bool is_copy = false);
+                                std::vector<NodeId> state_sources = {}, bool is_copy = false,
+                                Index committed = {});
 
   /// While the disk is slow, committed entries for which `may_apply_early` is true do not wait for the log.
   void allow_early_apply(std::function<bool(const Entry&)> may_apply_early) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <filesystem>
@@ -188,6 +189,7 @@ TEST_F(DiskStateTest, WithWriteBehindNeitherTheStateNorTheCheckpointIsAheadOfThe
   ASSERT_TRUE(machine->apply(std::vector{entry(2, "a")}) && machine->apply(std::vector{entry(3, "b")}));
   ASSERT_TRUE(writes.work() && machine->sync());
   EXPECT_EQ(journal.synced.commands, Words{"a"});
+  EXPECT_EQ(machine->stored(), Index(2)) << "a check of the log must not expect more";
   EXPECT_EQ(machine->open_snapshot().value()->info().last.index, Index(2));
   Journal again(journal.synced);
   EXPECT_EQ(open(again).value()->applied().index, Index(2));
@@ -241,11 +243,55 @@ TEST_F(DiskStateTest, WithWriteBehindAMemberServesWhileItsDiskHangsAndALostOneIs
   EXPECT_EQ(nodes[1]->propose("last").value(), "31");
 }
 
+/// Three nodes, each with its own Journal.
+class DiskStateCluster : public DiskStateTest {
+ protected:
+  void start(std::size_t at, const Rows& rows) {
+    nodes_.at(at).reset();
+    NodeOptions options = alone();
+    options.replica.compaction = {};
+    options.self = NodeId(at + 1);
+    options.members = {testing::node_address(1), testing::node_address(2), testing::node_address(3)};
+    options.directory += std::to_string(at);
+    nodes_.at(at) = raft::Node::start(options, journals_.at(at).emplace(rows)).value();
+  }
+  Words commands_of(std::size_t at) {
+    Words commands;
+    EXPECT_TRUE(testing::eventually(
+        [&] { return nodes_.at(at)->read([&] { commands = journals_.at(at)->commands; }).has_value(); }));
+    return commands;
+  }
+  [[nodiscard]] long copies_of(std::size_t at) const {
+    return std::ranges::count_if(
+        std::filesystem::directory_iterator(alone().directory + std::to_string(at)),
+        [](const auto& file) { return file.path().string().contains("state.replaced-at-"); });
+  }
+
+  std::array<std::optional<Journal>, 3> journals_;
+  std::array<std::unique_ptr<raft::Node>, 3> nodes_;
+};
+
+TEST_F(DiskStateCluster, ALostStateGetsBackTheDataWithWhichTheClusterHasBegun) {
+  for (const std::size_t at : {0U, 1U, 2U}) start(at, {{"initial"}, Index(1)});
+  ASSERT_TRUE(nodes_[2]->propose("a"));
+  start(2, {});
+  EXPECT_EQ(commands_of(2), (Words{"initial", "a"}));
+  EXPECT_EQ(copies_of(2), 0);
+}
+
+TEST_F(DiskStateCluster, TheStateOfAnotherClusterIsCopiedBeforeItIsReplaced) {
+  for (const std::size_t at : {0U, 1U, 2U}) start(at, {});
+  for (const std::size_t at : {0U, 1U, 2U}) ASSERT_TRUE(nodes_.at(at)->propose("a"));
+  start(2, {{"foreign"}, Index(1000)});
+  EXPECT_EQ(commands_of(2), (Words{"a", "a", "a"}));
+  EXPECT_EQ(copies_of(2), 1);
+}
+
 TEST_F(DiskStateTest, ANewClusterRefusesTheStateOfAnEarlierOne) {
   Journal old({{"a"}, Index(9)});
   for (int start = 0; start < 2; ++start)
     EXPECT_EQ(raft::Node::start(alone(), old).error().code, ErrorCode::kMismatch);
-  Journal kept({{"a"}, Index()});
+  Journal kept({{"a"}, Index(1)});
   EXPECT_EQ(raft::Node::start(alone(), kept).value()->propose("b").value(), "2");
 }
 

@@ -308,6 +308,24 @@ TEST(Replica, RejectsAStateThatIsAheadOfTheLog) {
   EXPECT_EQ(refused.error().code, ErrorCode::kCorruption);
 }
 
+TEST(Replica, BeginsAtTheCommitIndexThatItsProgramKnowsIfTheLogHasThatEntry) {
+  testing::MemoryLog log;
+  LogBatch batch{.hard_state = HardState{.term = Term(1)}};
+  for (const std::uint64_t index : {1U, 2U, 3U})
+    batch.entries.push_back(
+        {.index = Index(index), .term = Term(1), .type = EntryType::kCommand, .payload = bytes("a")});
+  ASSERT_TRUE(log.append(batch));
+  log.reopen();
+  const auto commit_with = [&](Index known) {
+    return Replica::create(single_member_options(), log, state_of(3), {}, false, known)
+        .value()
+        .status()
+        .commit;
+  };
+  EXPECT_EQ(commit_with(Index(2)), Index(2));
+  EXPECT_EQ(commit_with(Index(4)), Index());
+}
+
 TEST(Replica, LimitsTheEntriesThatWaitToBeApplied) {
   testing::MemoryLog log;
   ReplicaOptions options = single_member_options();

@@ -151,6 +151,7 @@ class RunningMember final : public Member {
   void watch_directories();
   Adjustments monitors();
   raft::Result<void> serve_clients_if_due();
+  void log_serving();
   void report_repairs();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
@@ -176,6 +177,7 @@ class RunningMember final : public Member {
   std::optional<ClientServers> interim_probes_;  // never together with client_servers_
   bool accepts_clients_ = false;
   bool serving_ = false;
+  bool has_logged_ready_ = false;
   bool awaits_restart_ = false;
   std::chrono::steady_clock::time_point next_sample_;
   ExpiryLog expiry_log_;
@@ -290,6 +292,7 @@ void RunningMember::report_repairs() {
 }
 
 raft::Result<void> RunningMember::serve_clients_if_due() {
+  if (serving_ && !has_logged_ready_ && participant_->published()) log_serving();
   if (serving_ || !participant_->may_serve()) return {};
   // The log or a snapshot can enable authentication after the stored state was checked.
   if (server().auth_enabled()) RETURN_IF_ERROR(check_ports_protect(config_, true));
@@ -301,18 +304,27 @@ raft::Result<void> RunningMember::serve_clients_if_due() {
     return {};
   }
   serving_ = true;
+  log_serving();
+  return {};
+}
+
+/// Programs that start etcd wait for its message, and then expect the member's name in the list of members.
+void RunningMember::log_serving() {
+  has_logged_ready_ = participant_->published();
   const std::vector<Url>& urls = config_.listen_client_urls;
   const kv::Origin origin = server().origin();
-  log_event(log_, raft::LogLevel::kInfo, "serving",
-            {{"msg", "ready to serve client requests"},
-             {"name", config_.name},
-             {"member", raft::describe(origin.member)},
-             {"cluster", raft::describe(raft::NodeId(origin.cluster_id))},
-             {"client_url", urls.empty() ? "none" : urls.front().text()},
-             {"data_dir", config_.data_dir},
-             {"version", build_version()},
-             {"commit", build_commit()}});
-  return {};
+  log_event(
+      log_, raft::LogLevel::kInfo, "serving",
+      {{"msg", has_logged_ready_
+                   ? "ready to serve client requests"
+                   : "accepting clients, although the cluster does not have this member's name and URLs yet"},
+       {"name", config_.name},
+       {"member", raft::describe(origin.member)},
+       {"cluster", raft::describe(raft::NodeId(origin.cluster_id))},
+       {"client_url", urls.empty() ? "none" : urls.front().text()},
+       {"data_dir", config_.data_dir},
+       {"version", build_version()},
+       {"commit", build_commit()}});
 }
 
 /// Certificates that this member created itself are renewed before they expire. The listeners then load them.

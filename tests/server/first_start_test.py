@@ -109,6 +109,18 @@ class FirstStart(unittest.TestCase):
             first.wait_healthy()
             self.assertEqual(kvctl("get", "k", "--print-value-only"), "v\n")
 
+    def test_a_member_logs_etcds_ready_message_only_once_the_cluster_has_its_name_and_urls(self):
+        with prepared_cluster(2) as (cluster, _):
+            first, second = cluster.servers
+            serve(first, second)
+            kill(first, second)
+            first.log_path.unlink()
+            first.flags = (*first.flags, "--advertise-client-urls=http://moved.invalid:2379")
+            first.start().wait_for_log("event=serving")
+            self.assertNotIn("ready to serve client requests", first.log())
+            serve(second)
+            first.wait_for_log("ready to serve client requests")
+
     def test_a_lost_disk_heals_while_the_others_run(self):
         with prepared_cluster(3) as (cluster, kvctl):
             serve(*cluster.servers)

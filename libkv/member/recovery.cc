@@ -483,7 +483,8 @@ std::string describe(const Recovery& recovery) {
   }
   text += "The old data is in " + recovery.copy + ". Delete it when you no longer need it.\n\nNext:\n" +
           "- Move the data directories of the other members away. They must not be started with their old "
-          "data.\n- Start kvd on this machine with its usual settings.\n- Add the other members again:\n";
+          "data.\n- Start kvd on this machine with its usual settings.\n- Add the other members again, and "
+          "start each one before you add the next:\n";
   for (const kv::MemberInfo& member : recovery.others) {
     text += "    kvctl member add " +
             (member.name.empty() ? raft::describe(member.id) : raft::shell_word(member.name)) +

@@ -253,8 +253,11 @@ std::string RestoredBootstrap::on_cluster(Peer& peer, const MemberList& list, bo
   const std::string text = "it belongs to cluster " + format_hex(list.cluster);
   const MemberInfo* const self = raft::find_member(list.members, self_.member);
   if (self == nullptr || !self->name.empty()) {
-    return text + ", which is not from this restore; stop it and restore it too, or, to join that cluster, " +
-           "start this member with an empty data directory";
+    return text +
+           ", which is not from this restore; to keep the data of that cluster, add this member to it, and "
+           "start "
+           "it with an empty data directory; to discard that data instead, stop its members and restore them "
+           "too";
   }
   if (!config_.is_own(*self))
     return text + "; to join it, set --initial-advertise-peer-urls=" + raft::comma_list(self->peer_urls);

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "libraft/base/format.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/directory/machine_files.h"
@@ -186,7 +187,9 @@ Node::~Node() {
 
 void Node::propose(std::string_view command, Done done) {
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
-    const Error why{ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"};
+    const Error why{ErrorCode::kLimit, "raft",
+                    formatted("the command has {} bytes; the limit is {}", command.size(),
+                              kPayloadBytesMax - sizeof(CommandId))};
     if (done) CallbackScope::complete(std::move(done), fail(why));
     return;
   }

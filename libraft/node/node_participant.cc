@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "libraft/base/check.h"
+#include "libraft/base/checksum.h"
 #include "libraft/base/format.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
@@ -21,6 +22,7 @@
 #include "libraft/log/log_store.h"
 #include "libraft/log/recover.h"
 #include "libraft/net/peer_url.h"
+#include "libraft/node/callback_scope.h"
 #include "libraft/repair/check.h"
 
 namespace raft {
@@ -36,6 +38,8 @@ constexpr const char* kAloneWithoutData =
     "the directory is empty, and `members` lists only this node, which may have lost the data of a cluster; "
     "to "
     "join that again, list all members; to create a new cluster, start it once with bootstrap_expect = 1";
+
+constexpr std::size_t kInboxItemsMin = 100;
 
 /// The first byte of a PeerMessage with the URLs of its sender.
 constexpr std::string_view kUrlsMessage = "\x01";
@@ -70,7 +74,26 @@ Result<void> check_node_options(const NodeOptions& options) {
   }
   if (options.directory.empty()) return invalid("`directory` must be set");
   if (options.request_timeout.count() <= 0) return invalid("`request_timeout` must be positive");
+  // A Driver tells its program when these queues are full. A node needs them for its start and its retries.
+  if (options.replica.held_proposals_max == 0)
+    return invalid("held_proposals_max is 0; it must be at least 1");
+  if (const std::size_t items = options.replica.inbox_items_max; items < kInboxItemsMin)
+    return invalid(formatted("inbox_items_max is {}; it must be at least {}", items, kInboxItemsMin));
   return check_options(options.replica);
+}
+
+/// Describes the data with which a DiskState would begin a new cluster; empty if it has none. Equal databases
+/// may list their records in different orders, so the hash does not depend on that.
+Result<std::string> describe_initial_data(const ProgramState& state) {
+  const CallbackScope scope;
+  ASSIGN_OR_RETURN(const Index stored, state->last_stored());
+  if (stored != kInitialBase.index) return "";
+  ASSIGN_OR_RETURN(DiskState::Records records, state->save());
+  for (std::uint64_t hash = 0;;) {
+    ASSIGN_OR_RETURN(const auto record, records());
+    if (!record) return formatted("a DiskState with the initial data {:x}", hash);
+    hash += checksum(*record);
+  }
 }
 
 /// The key of each member is NodeOptions::cluster_id, so that no node joins a cluster with another one.
@@ -195,6 +218,7 @@ ClusterConfig NodeParticipant::configure() {
   }
   const auto names = std::views::keys(config.initial_ids);
   config.initial_cluster_text = comma_list({names.begin(), names.end()});
+  if (!initial_data_.empty()) config.initial_cluster_text += "," + initial_data_;
   return config;
 }
 
@@ -205,6 +229,10 @@ Result<Situation> NodeParticipant::prepare() {
   RETURN_IF_ERROR(legacy::convert_node(*directory_, directory_->configured(), log()));
   RETURN_IF_ERROR(directory_->prepare());
   RETURN_IF_ERROR(check_former_cluster(*directory_));
+  // Nodes that begin with different data would diverge, so they must not bootstrap a cluster together.
+  if (!options_.joins && !directory_->has(kIdentityFile)) {
+    ASSIGN_OR_RETURN(initial_data_, describe_initial_data(state_));
+  }
   return Situation();
 }
 
@@ -230,8 +258,12 @@ Result<Finding> NodeParticipant::repair_at_start(const Damage& found, const std:
   const auto ordered = order_repair(
       configure(), {.damage = found, .peer_urls = {}, .is_starting = is_certain, .stop = stop}, log());
   if (ordered) return Finding::kMustRestart;
-  if (is_certain) log_refused_repair(log(), ordered.error());
-  return fail(found.error);
+  Error error = found.error;
+  if (is_certain && ordered.error().code != ErrorCode::kNotFound) {
+    log_refused_repair(log(), ordered.error());
+    error.what += "; " + ordered.error().text();  // a node need not have a log
+  }
+  return fail(std::move(error));
 }
 
 /// Each check has an Env of its own, because every error in that of the node is final.

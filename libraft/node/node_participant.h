@@ -153,6 +153,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::mutex proposals_mutex_;  // guards proposals_
   ProposedWrites proposals_{{.timeout = options_.request_timeout, .keeps_order = true}};
 
+  std::string initial_data_;        // describes it, if the state has any
   MemberDirectory::Inodes inodes_;  // when the storage was opened
   CheckRequests check_requests_;
   bool has_logged_fallback_ = false;              // from O_DIRECT

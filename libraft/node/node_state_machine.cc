@@ -71,7 +71,7 @@ Result<void> NodeStateMachine::recover() {
   return fail(
       ErrorCode::kCorruption, options_.directory,
       formatted("the state of the program ends at entry {}, but it had stored entry {}, so it was lost "
-                "or replaced by an older copy; put it back, or start the other members",
+                "or replaced by an older copy; put it back if you can",
                 stored_at_start_, kept->head().stored));
 }
 

@@ -250,6 +250,9 @@ class DiskStateCluster : public DiskStateTest {
     nodes_.at(at).reset();
     NodeOptions options = alone();
     options.replica.compaction = {};
+    options.log = [this](LogLevel /*level*/, std::string_view line) {
+      if (line.contains("initial data")) has_met_other_data_ = true;
+    };
     options.self = NodeId(at + 1);
     options.members = {testing::node_address(1), testing::node_address(2), testing::node_address(3)};
     options.directory += std::to_string(at);
@@ -267,6 +270,7 @@ class DiskStateCluster : public DiskStateTest {
         [](const auto& file) { return file.path().string().contains("state.replaced-at-"); });
   }
 
+  std::atomic<bool> has_met_other_data_ = false;
   std::array<std::optional<Journal>, 3> journals_;
   std::array<std::unique_ptr<raft::Node>, 3> nodes_;
 };
@@ -277,6 +281,27 @@ TEST_F(DiskStateCluster, ALostStateGetsBackTheDataWithWhichTheClusterHasBegun) {
   start(2, {});
   EXPECT_EQ(commands_of(2), (Words{"initial", "a"}));
   EXPECT_EQ(copies_of(2), 0);
+}
+
+TEST_F(DiskStateCluster, NodesWithDifferentInitialDataBootstrapNoCluster) {
+  for (const std::size_t at : {0U, 1U}) start(at, {{"initial"}, Index(1)});
+  for (const Rows& other : {Rows(), Rows{{"other"}, Index(1)}}) {
+    start(2, other);
+    ASSERT_TRUE(testing::eventually([&] { return has_met_other_data_.exchange(false); }));
+    for (const auto& node : nodes_) EXPECT_FALSE(node->leader());
+  }
+  start(2, {{"initial"}, Index(1)});
+  EXPECT_EQ(commands_of(2), Words{"initial"});
+}
+
+TEST_F(DiskStateTest, QueuesThatAreTooShortForANodeAreRefused) {
+  NodeOptions without_held = alone();
+  without_held.replica.held_proposals_max = 0;
+  NodeOptions without_inbox = alone();
+  without_inbox.replica.inbox_items_max = 1;
+  Journal journal;
+  for (const NodeOptions& options : {without_held, without_inbox})
+    EXPECT_EQ(raft::Node::start(options, journal).error().code, ErrorCode::kInvalidArgument);
 }
 
 TEST_F(DiskStateCluster, TheStateOfAnotherClusterIsCopiedBeforeItIsReplaced) {

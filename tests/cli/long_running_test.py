@@ -11,6 +11,7 @@ import re
 import signal
 import subprocess
 import threading
+import time
 import unittest
 
 from cli_test import LIMIT, NO, OK, SERVER_KIND, TIMEOUT, UNAVAILABLE, USAGE, KvctlTestCase
@@ -459,6 +460,22 @@ class Locks(LongRunningTestCase):
         self.assertEqual(lock.end(signal.SIGINT), 5)
         self.assertIn(b"interrupted", lock.out)
         self.assertEqual(self.waiters("l7"), 0)
+
+    def test_a_signal_after_the_end_of_the_command_does_not_keep_the_lock(self):
+        lock = self.start("lock", "l10", "--ttl", "600", "--", "sh", "-c", "echo $$; read -r line", stdin=subprocess.PIPE)
+        command = int(lock.wait_for(b"\n"))
+        self.server.pause()
+        try:
+            lock.write_line("end")
+            wait_until(lambda: not os.path.exists(f"/proc/{command}"), "the command ends")
+            time.sleep(0.3)  # kvctl now waits for the server
+            lock.process.send_signal(signal.SIGTERM)
+            time.sleep(0.3)
+        finally:
+            self.server.resume()
+        lock.end()
+        self.assertNotIn("could not revoke", lock.err)
+        self.assertEqual(self.waiters("l10"), 0)
 
     def test_a_lock_is_kept_for_longer_than_its_ttl(self):
         self.assertEqual(self.kvctl("lock", "l8", "--ttl", "2s", "--", "sh", "-c", "sleep 5; kvctl get $KV_LOCK_KEY --count-only"), b"1\n")

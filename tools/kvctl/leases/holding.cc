@@ -82,9 +82,17 @@ Outcome<ExitCode> run_with_lease(Context& context, std::string what, Lease& leas
     if (const auto number = held.signals.take()) outcome = exit_code_of_signal(*number);
   }
   const std::stop_token interrupted = held.signals.interrupted();
-  const auto revoked =
-      lease.revoke(interrupted.stop_requested() ? Until{SteadyTime::clock::now() + kCleanUpTimeout}
-                                                : Until{.stop = interrupted});
+  auto revoked = lease.revoke({.stop = interrupted});
+  // A signal only limits the time for this. A service manager sends it to the command too, so it may be
+  // noticed only after the command has ended.
+  if (!revoked && interrupted.stop_requested()) {
+    etcdserverpb::LeaseRevokeRequest request;
+    request.set_id(lease.id());
+    const auto response = context.client.call(request, {SteadyTime::clock::now() + kCleanUpTimeout},
+                                              kv::Idempotency::kIdempotent);
+    if (response || response.error().code == kv::client::ErrorCode::kNotFound) return outcome;
+    revoked = std::unexpected(response.error());
+  }
   if (!revoked)
     context.notify("could not revoke the lease, which will expire by itself: " + revoked.error().text);
   return outcome;

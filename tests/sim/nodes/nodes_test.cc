@@ -320,6 +320,19 @@ TEST(SimulatedNodes, OneStopsWhenFilesVanishFromTheDirectoryOfItsLog) {
   });
 }
 
+TEST(SimulatedNodes, OneThatHasLostItsIdentityRepairsItself) {
+  for_seeds(3, [](World& world) {
+    ASSERT_TRUE(bootstrap(world, 3));
+    Host& host = world.host(3);
+    host.stop();
+    auto files = host.disk.image();
+    ASSERT_EQ(files.erase("/node/identity"), 1U);
+    host.disk.restore(files);
+    host.start();
+    EXPECT_TRUE(gets_vote(host) && writes(host));
+  });
+}
+
 TEST(SimulatedNodes, IncompleteDirectoriesAreRefusedAndOldCopiesAreSetAside) {
   for_seeds(3, [](World& world) {
     ASSERT_TRUE(bootstrap(world, 3));
@@ -335,6 +348,7 @@ TEST(SimulatedNodes, IncompleteDirectoriesAreRefusedAndOldCopiesAreSetAside) {
       return ending_of(host);
     };
     EXPECT_TRUE(ending_without("log").contains("the Raft log is missing"));
+    for (const int other : {1, 2}) world.host(other).stop();  // otherwise the node repairs itself
     EXPECT_TRUE(ending_without("identity").contains("no identity file"));
     host.wipe();
     ASSERT_TRUE(bootstrap(world, 3));

@@ -313,11 +313,14 @@ TEST(Volume, ThatReturnsIsSetAsideAlthoughItsMemberCannotAskForASuccessorAtFirst
     Server& host = s.cluster().node(old)->host();
     await(s, "the others do not have the data", [&] { return servers.unmount(old); });
     await(s, "the member is not replaced", [&] { return servers.mount_again(); });
+    await(s, "the server does not start", [&] { return host.participant() != nullptr; });
+    const std::uint64_t process = host.process();
     // A lack of descriptors may last longer than any other failure.
     const Micros lasts = (seed % 2 == 0 ? 30 : 8) * kSecond;
     host.fail_requests_until(s.cluster().now() + lasts,
                              seed % 2 == 0 ? raft::Cause::kNoDescriptor : raft::Cause::kOther);
-    s.cluster().run_for(lasts);
+    s.cluster().run_for(lasts - kSecond);
+    EXPECT_EQ(host.process(), process) << "a service manager would not restart it";
     await(s, "the server does not join again", [&] { return servers.complete(); });
     s.cluster().run_for(10 * kSecond);
     EXPECT_EQ(count_of(s, CoverageEvent::kOldDataSetAside), 1U);

@@ -77,7 +77,7 @@ class KvParticipant final : public raft::Participant {
   raft::Result<raft::Finding> repair_at_start(const raft::Damage& damage,
                                               const std::stop_token& stop) override;
   std::optional<raft::Damage> find_damage_behind(const raft::Error& error) override;
-  raft::Result<void> request_repair(raft::RepairRequest request) override;
+  raft::Result<void> request_repair(const raft::RepairRequest& request) override;
   std::string respond(raft::PeerRequest request) const override;
   raft::Soundness soundness() const override;
   bool is_whole() const override;

@@ -69,9 +69,9 @@ std::optional<raft::Damage> KvParticipant::find_damage_behind(const raft::Error&
   return raft::find_damage(*cluster_config().directory, error, {.opening = suspect, .opened = std::nullopt});
 }
 
-raft::Result<void> KvParticipant::request_repair(raft::RepairRequest request) {
+raft::Result<void> KvParticipant::request_repair(const raft::RepairRequest& request) {
   const bool has_lost_state = request.has_failed && request.damage.part == raft::DamagedPart::kState;
-  auto ordered = order_checked_repair(std::move(request));
+  auto ordered = order_checked_repair(request);
   // The member restarts even without an order: the next start meets the damage again, and more members may
   // respond by then. But only this run can tell that the log has lost its end.
   const bool can_wait = !ordered && ordered.error().code == raft::ErrorCode::kUnavailable && has_lost_state &&

@@ -108,8 +108,8 @@ Result<void> Bootstrap::open() {
              .state = {.self = {.member = initial_.self, .nonce = config_.random()}, .bootstrappers = {}},
              .imported = imported_};
   }
-  std::vector<NodeId> members;
-  for (const MemberInfo& member : initial_.members) members.push_back(member.id);
+  std::vector<NodeId> members(initial_.members.size());
+  std::ranges::transform(initial_.members, members.begin(), &MemberInfo::id);
   if (!may_bootstrap()) members.emplace_back();  // never responds, so nothing is bootstrapped
   protocol_.emplace(members, file_.state);
   file_.state = protocol_->state();
@@ -177,7 +177,7 @@ Result<std::optional<MemberList>> Bootstrap::run(const std::stop_token& stop) {
   if (was_added_) return std::nullopt;
   // The other members must not be told of a cluster that this one could forget.
   RAFT_CHECK(file_.state == protocol_->state());
-  MemberList member_list = joined_ ? std::move(*joined_) : initial_;
+  MemberList member_list = joined_.value_or(initial_);
   if (!joined_) member_list.cluster = *protocol_->cluster();
   RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
   if (joined_) {

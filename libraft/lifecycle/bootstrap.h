@@ -59,13 +59,13 @@ class RAFT_EXPORT Bootstrap {
   struct Peer {
     std::string key;  // in the poll
     std::string name;
-    std::vector<std::string> urls;      // sorted
-    std::optional<NodeId> member = {};  // its ID, if it is an initial member
-    Clock::time_point asked_at = {};
-    bool was_asked = false;        // it has responded, or failed to do so
-    BootstrapReport report = {};   // its last response
-    std::string problem = {};      // why it has not responded as expected
-    std::string replacement = {};  // what it said about the replacement of this member
+    std::vector<std::string> urls;  // sorted
+    std::optional<NodeId> member;   // its ID, if it is an initial member
+    Clock::time_point asked_at;
+    bool was_asked = false;       // it has responded, or failed to do so
+    BootstrapReport report = {};  // its last response
+    std::string problem;          // why it has not responded as expected
+    std::string replacement;      // what it said about the replacement of this member
   };
 
   [[nodiscard]] bool may_bootstrap() const {

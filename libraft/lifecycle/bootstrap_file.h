@@ -34,7 +34,7 @@ struct BootstrapFile {
   /// The initial members, with their IDs and peer URLs.
   std::vector<MemberInfo> members;
   BootstrapState state;
-  std::optional<ImportedLog> imported = {};
+  std::optional<ImportedLog> imported;
 
   bool operator==(const BootstrapFile&) const = default;
 };

@@ -40,7 +40,7 @@ struct BootstrapResponse {
   /// the responding member has nothing to say about it.
   std::string replacement;
   /// The last entry in the ImportedLog, if the member has one and belongs to no cluster.
-  std::optional<EntryId> imported_log = {};
+  std::optional<EntryId> imported_log;
 
   bool operator==(const BootstrapResponse&) const = default;
 };

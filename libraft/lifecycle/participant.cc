@@ -448,18 +448,17 @@ bool Participant::repair_if_due(const std::stop_token& stop) {
 /// The others must learn of the damage before they are asked. Then the last one of several damaged members
 /// finds no sound one, and keeps its data.
 bool Participant::try_repair(RepairRequest request) {
-  const Damage found = request.damage;
   {
     const std::lock_guard lock(mutex_);
-    if (damage_ || request.has_failed) damage_ = found;
+    if (damage_ || request.has_failed) damage_ = request.damage;
   }
   const std::vector<MemberInfo> known = replica_->members();
   for (const MemberInfo& member : known.empty() ? list_.members : known) {
     if (member.id != list_.self) request.peer_urls.append_range(config_.urls_of(member));
   }
-  const auto ordered = request_repair(std::move(request));
+  const auto ordered = request_repair(request);
   if (!ordered && std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
-    on_repair_refused(ordered.error(), found);
+    on_repair_refused(ordered.error(), request.damage);
   return ordered.has_value();
 }
 

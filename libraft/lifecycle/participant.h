@@ -181,7 +181,9 @@ class RAFT_EXPORT Participant {
   /// Returns the damage that has caused an error which would stop the member, if there is any.
   virtual std::optional<Damage> find_damage_behind(const Error& error) = 0;
   /// Calls order_repair(). If it succeeds, the member restarts.
-  virtual Result<void> request_repair(RepairRequest request) { return order_repair(config_, request, log_); }
+  virtual Result<void> request_repair(const RepairRequest& request) {
+    return order_repair(config_, request, log_);
+  }
   /// Called when the reason for which that fails has changed.
   virtual void on_repair_refused(const Error& refusal, const Damage& /*damage*/) {
     log_refused_repair(log_, refusal);

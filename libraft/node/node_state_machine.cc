@@ -261,7 +261,7 @@ Result<std::optional<std::string>> NodeStateMachine::copy_state(std::string_view
   const std::lock_guard lock(storage_mutex());
   ASSIGN_OR_RETURN(const Index index, state_->last_stored());
   if (index == Index()) return std::nullopt;
-  const std::string path = formatted("{}.replaced-at-{}-{}", path_, index, suffix);
+  std::string path = formatted("{}.replaced-at-{}-{}", path_, index, suffix);
   if (options_.env->FileExists(path)) return path;
   ASSIGN_OR_RETURN(auto file, save_state());
   file.first.info.last.index = index;

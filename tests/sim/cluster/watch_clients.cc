@@ -56,6 +56,7 @@ class WatchClients::Client {
   raft::NodeId member;
   std::uint64_t stream = 0;
   bool slow = false;
+  std::uint64_t late_moves = 0;  // since catch_up()
 
  private:
   void handle(const kv::WatchCreated& created) {
@@ -122,8 +123,11 @@ void WatchClients::perform_next(Client& client) {
   Node* const node = find_(client.member);
   if (node == nullptr || !node->running()) return;
   // Some clients change to another member even after catch_up(), because a disconnected member never sends
-  // all events.
-  if (client.connection == nullptr || random_.percent(catching_up_ ? 10 : 2)) {
+  // all events. They stay longer each time: a watch without events begins its search of the history anew at
+  // each member, and that can take seconds.
+  const bool moves = catching_up_ && random_.below(10 + client.late_moves) == 0;
+  if (client.connection == nullptr || moves || (!catching_up_ && random_.percent(2))) {
+    client.late_moves += moves ? 1 : 0;
     node->close_watch(client.stream);
     client.connection = nullptr;
   } else if (catching_up_ || random_.percent(30)) {

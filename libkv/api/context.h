@@ -46,8 +46,6 @@ class AuditLog;
 class Metrics;
 class RequestLog;
 
-using PortsChecked = std::function<void(const raft::Result<void>&)>;
-
 /// Must outlive the rpc server with which the services are registered.
 struct Context {
   KvServer& server;
@@ -55,9 +53,6 @@ struct Context {
   Metrics* metrics = nullptr;      ///< not owned; null: no metrics are collected
   AuditLog* audit = nullptr;       ///< not owned; null: writes are not recorded
   RequestLog* requests = nullptr;  ///< not owned; null: slow requests and the load are not recorded
-  /// Finds out whether a port of a member would bypass authentication, before that is enabled. Calls back on
-  /// any thread, with kCancelled if the member stops. Null: nothing is checked.
-  std::function<void(PortsChecked)> check_ports = nullptr;
 };
 
 /// Registers all methods of the API.

@@ -150,6 +150,15 @@ void add_conditions(MetricsPage& page, const ServerHealth& server, const ServerS
   };
   for (const Condition& condition : server.conditions()) add(condition.labels(), condition.delay);
   if (const auto outage = server.serving_outage()) add(outage->labels(), outage->lasted);
+  page.gauge("kvd_peer_port_open",
+             "Whether clients need a login or a certificate, but an unconfirmed upgrade keeps this member "
+             "from checking the keys of its peers: 1 or 0.",
+             status.is_peer_port_open);
+  for (const raft::NodeId peer : status.not_admitted) {
+    page.gauge("kvd_peer_not_admitted",
+               "1 for each member in whose place a server with an unknown key waits for an administrator.", 1,
+               {{"peer", raft::describe(peer)}});
+  }
   page.counter("kvd_conditions_total", "Number of times that a part has become slow or broken.",
                status.conditions_begun);
 }

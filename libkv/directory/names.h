@@ -35,7 +35,7 @@ inline constexpr std::array kMemberFileNames{
     raft::kFirstStartFile, raft::kFoundingFile, raft::kFormerClusterFile, raft::kPromiseFile,
     raft::kRepairsFile,    raft::kSetAsideFile, raft::kResyncFile,        raft::kProcedureFile,
     kLastStartFile,        kLastRecoveryFile,   kFormerPeersFile,         kLogPlaceFile,
-    kMoveRecordFile,       kKeepsHistoryFile};
+    kMoveRecordFile,       kKeepsHistoryFile,   raft::kMemberKeyFile};
 inline constexpr std::array kMemberFilePrefixes{raft::kLostHistoryPrefix, kDivergedPrefix};
 
 }  // namespace kv

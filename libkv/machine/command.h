@@ -106,6 +106,15 @@ struct PublishMemberOp {
   bool operator==(const PublishMemberOp&) const = default;
 };
 
+/// A member publishes its public key (libraft/cluster/admission.h).
+struct PublishKeyOp {
+  static constexpr std::uint8_t kKind = 31;
+  raft::NodeId member;
+  std::string key;
+
+  bool operator==(const PublishKeyOp&) const = default;
+};
+
 /// Adds a member. The member that proposes the command computes the new ID, which depends on the time
 /// (ETCD_API.md#ids).
 struct AddMemberOp {
@@ -212,8 +221,8 @@ struct RaiseVersionOp {
 using Operation =
     std::variant<PutOp, DeleteRangeOp, TxnOp, CompactOp, PublishMemberOp, AddMemberOp, RemoveMemberOp,
                  UpdateMemberOp, PromoteMemberOp, LeaseGrantOp, LeaseRevokeOp, LeaseExpireOp,
-                 LeaseCheckpointOp, AlarmOp, RaiseVersionOp, AuthEnableOp, AuthDisableOp, UserAddOp,
-                 UserDeleteOp, UserChangePasswordOp, UserGrantRoleOp, UserRevokeRoleOp, RoleAddOp,
+                 LeaseCheckpointOp, AlarmOp, RaiseVersionOp, PublishKeyOp, AuthEnableOp, AuthDisableOp,
+                 UserAddOp, UserDeleteOp, UserChangePasswordOp, UserGrantRoleOp, UserRevokeRoleOp, RoleAddOp,
                  RoleDeleteOp, RoleGrantPermissionOp, RoleRevokePermissionOp, AuthenticateOp>;
 
 /// An operation, the member that waits for its outcome, and the number by which that member identifies it.

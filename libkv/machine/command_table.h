@@ -66,6 +66,7 @@ inline constexpr auto kCommands = [] {
       {AlarmOp::kKind,                "alarm",                  1, kAdminOrMember, kNone,    false},
       // It must be permitted before the version is raised, and is only proposed if all members support it.
       {RaiseVersionOp::kKind,         "raise_version",          1, kAdminOrMember, kNone,    false},
+      {PublishKeyOp::kKind,           "publish_key",            9, kAdminOrMember, kNone,    false},
       {AuthEnableOp::kKind,           "auth_enable",            3, kAdmin,         kNone,    false},
       {AuthDisableOp::kKind,          "auth_disable",           3, kAdmin,         kNone,    false},
       {UserAddOp::kKind,              "user_add",               3, kAdmin,         kNone,    false},

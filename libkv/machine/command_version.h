@@ -26,7 +26,7 @@ class Store;
 inline constexpr std::uint32_t kBaseVersion = 1;
 /// The newest version that this program supports. Increased in every release that adds a command or a part of
 /// one.
-inline constexpr std::uint32_t kSupportedVersion = 8;
+inline constexpr std::uint32_t kSupportedVersion = 9;
 /// The version that commands in a session require, whatever the operation.
 inline constexpr std::uint32_t kSessionsVersion = 2;
 /// The version from which on the entries of the Raft log have a time, which older programs cannot read.
@@ -57,6 +57,9 @@ inline constexpr std::uint32_t kRetryPermissionsVersion = 4;
 
 /// The version from which on a member can announce peer URLs that the table still has for another one.
 inline constexpr std::uint32_t kSwappedUrlsVersion = 7;
+
+/// The version from which on the member table has the public keys of the members.
+inline constexpr std::uint32_t kMemberKeysVersion = kInfoOf<PublishKeyOp>.version;
 
 /// The version that commands for a certain term require, whatever the operation.
 inline constexpr std::uint32_t kTermVersion = 4;

@@ -109,16 +109,13 @@ raft::Result<void> ClientServers::check_ports() const {
 }
 
 raft::Result<void> ClientServers::listen(kv::KvServer& server,
-                                         std::function<std::vector<kv::api::PeerMetrics>()> peers,
-                                         std::function<void(api::PortsChecked)> check_cluster) {
+                                         std::function<std::vector<kv::api::PeerMetrics>()> peers) {
   using enum kv::api::Pages;
-  const kv::api::Context& context =
-      context_.emplace(kv::api::Context{.server = server,
-                                        .options = api_options(config_),
-                                        .metrics = &metrics_,
-                                        .audit = audit_.get(),
-                                        .requests = &requests_,
-                                        .check_ports = std::move(check_cluster)});
+  const kv::api::Context& context = context_.emplace(kv::api::Context{.server = server,
+                                                                      .options = api_options(config_),
+                                                                      .metrics = &metrics_,
+                                                                      .audit = audit_.get(),
+                                                                      .requests = &requests_});
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
   const api::ProbeChecks checks = probe_checks(config_);

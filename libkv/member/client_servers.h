@@ -28,10 +28,8 @@ class ClientServers {
   raft::Result<void> serve_probes();
   /// Returns the error that listen() would have for a client URL.
   raft::Result<void> check_ports() const;
-  /// Binds the client URLs, and starts to serve the metrics and health pages of `server`. The last
-  /// argument is for api::Context::check_ports.
-  raft::Result<void> listen(kv::KvServer& server, std::function<std::vector<kv::api::PeerMetrics>()> peers,
-                            std::function<void(api::PortsChecked)> check_cluster);
+  /// Binds the client URLs, and starts to serve the metrics and health pages of `server`.
+  raft::Result<void> listen(kv::KvServer& server, std::function<std::vector<kv::api::PeerMetrics>()> peers);
   /// Starts to serve clients. Connections that were made earlier have been waiting in the listening sockets.
   void serve_clients();
   raft::Result<std::shared_ptr<rpc::LocalConnection>> connect_locally() {

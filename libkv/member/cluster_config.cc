@@ -94,6 +94,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
                               .join_peers = config.join_peers,
                               .has_lost_data = directory->has(kFormerPeersFile),
                               .replace_lost_members = config.replace_lost_members,
+                              .has_key = true,
                               .is_own = is_own,
                               .codec = member_codec(),
                               .wording = wording_of(config.name, raft::comma_list(own))};

@@ -23,6 +23,7 @@ struct Environment {
   std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;
   std::function<std::chrono::system_clock::time_point()> wall_time = std::chrono::system_clock::now;
   std::function<void(std::chrono::milliseconds)> sleep = [](auto time) { std::this_thread::sleep_for(time); };
+  /// Must be unpredictable, because the member draws its private key from it.
   std::function<std::uint64_t()> random = draw_id;
   /// Must outlive the member. Null: the file system, of which the member then also monitors the free space.
   leveldb::Env* disk = nullptr;
@@ -78,7 +79,7 @@ struct Config {
   bool uses_peer_tls = false;  ///< set by the start
   /// Whether the certificates of other members must be valid for the host in a peer URL of a member.
   bool verify_peer_hosts = true;
-  /// Allows ports beyond loopback that bypass the login or the certificates that clients need.
+  /// Admits peers whose keys are unknown, and allows http URLs for clients although certificates are set.
   bool trusted_network = false;
   /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls, by default in
   /// its data directory. It never replaces a certificate that a CA has signed.

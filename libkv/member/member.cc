@@ -14,7 +14,6 @@
 
 #include "libkv/api/metrics.h"
 #include "libkv/legacy/conversion.h"
-#include "libkv/member/access.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
@@ -172,7 +171,6 @@ class RunningMember final : public Member {
   std::optional<bool> sees_file_changes_;  // not set until the directories are watched
   std::chrono::steady_clock::time_point next_backup_update_ = std::chrono::steady_clock::time_point::max();
   std::unique_ptr<KvParticipant> participant_;
-  PortChecks port_checks_;
   std::optional<ClientServers> client_servers_;
   std::optional<ClientServers> interim_probes_;  // never together with client_servers_
   bool accepts_clients_ = false;
@@ -231,12 +229,8 @@ raft::Result<void> RunningMember::start(StartProgress progress, const std::stop_
   }
   metrics_->set_migration_postponed(legacy::awaits_conversion(participant_->directory()));
   report_repairs();
-  const auto check_cluster = [this](api::PortsChecked done) {
-    port_checks_.add(std::move(done));
-    waiter_.wake();
-  };
-  RETURN_IF_ERROR(client_servers_->listen(
-      participant_->server(), [this] { return peer_metrics(participant_->transport()); }, check_cluster));
+  RETURN_IF_ERROR(client_servers_->listen(participant_->server(),
+                                          [this] { return peer_metrics(participant_->transport()); }));
   rearm_force_option(config_, log_);
   RETURN_IF_ERROR(serve_clients_if_due());
   participant_->descriptor_wait()->resume();
@@ -294,8 +288,6 @@ void RunningMember::report_repairs() {
 raft::Result<void> RunningMember::serve_clients_if_due() {
   if (serving_ && !has_logged_ready_ && participant_->published()) log_serving();
   if (serving_ || !participant_->may_serve()) return {};
-  // The log or a snapshot can enable authentication after the stored state was checked.
-  if (server().auth_enabled()) RETURN_IF_ERROR(check_ports_protect(config_, true));
   const bool is_first = !std::exchange(accepts_clients_, true);
   if (is_first) client_servers_->serve_clients();
   if (!server().has_state()) {
@@ -433,7 +425,6 @@ raft::Result<void> RunningMember::tick() {
   if (participant_->must_restart()) return {};
   report_repairs();
   RETURN_IF_ERROR(serve_clients_if_due());
-  port_checks_.answer([this] { return participant_->check_ports_of_cluster(); });
   if (backups_) next_backup_update_ = backups_->update(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;
@@ -455,7 +446,6 @@ void RunningMember::save_index() {
 }
 
 void RunningMember::stop(milliseconds limit) {
-  port_checks_.close();
   if (participant_) participant_->descriptor_wait()->suspend();
   const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.

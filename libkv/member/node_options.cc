@@ -4,6 +4,7 @@
 #include <chrono>
 #include <limits>
 
+#include "libkv/member/access.h"
 #include "libkv/server/space/space_policy.h"
 
 namespace kv::member {
@@ -84,6 +85,8 @@ kv::ReplicaServerOptions server_options(const Config& config, const MemberList& 
   options.strict_reconfig_check = config.strict_reconfig_check;
   options.replace_lost_members = config.replace_lost_members;
   options.members_publish_names = true;
+  options.admission = admission_rules(config, member_list.cluster);
+  options.has_open_peer_port = open_peer_url(config).has_value();
   options.quota_bytes = kv::quota_of(config.quota_bytes);
   options.auto_compaction = config.auto_compaction;
   options.watch_progress_interval = config.watch_progress_interval;

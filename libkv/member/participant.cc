@@ -135,7 +135,6 @@ raft::Result<MemberList> KvParticipant::check_owner(const Identity& owner) {
 
 raft::Result<void> KvParticipant::on_identified() {
   if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
-    RETURN_IF_ERROR(check_ports_for_joining(config_, cluster_config(), list().cluster));
     if (const auto version = ask_for_formats(cluster_config(), list().cluster))
       RETURN_IF_ERROR(check_supported(*version, kSupportedVersion));
   }
@@ -163,14 +162,25 @@ void KvParticipant::stop() {
 }
 
 std::string KvParticipant::respond(raft::PeerRequest request) const {
-  if (request == raft::PeerRequest::kAccess) return encode_access(config_, machine().auth_enabled());
   if (request == raft::PeerRequest::kRestore) return restore_response_;
   return encode_formats(machine().command_version());
 }
 
-raft::Result<void> KvParticipant::check_ports_of_cluster() const {
-  return member::check_ports_of_cluster(config_, cluster_config(), server_->origin(), server_->members(),
-                                        [this](raft::NodeId id) { return transport().connected(id); });
+/// The second check finds a write that was applied while the replica stopped. The callers have proved nothing
+/// if the peer port is open, so a member whose clients expect certificates does not lead them into their
+/// cluster.
+raft::Result<bool> KvParticipant::order_rejoin(const std::vector<std::string>& urls) {
+  if (config_.client_tls.client_cert_auth && open_peer_url(config_)) return false;
+  if (server_) {
+    const auto& replica = dynamic_cast<const raft::RunningReplica&>(*server_);
+    if (replica.has_data()) return false;
+    server_->stop();
+    if (replica.has_data()) return false;
+  }
+  const raft::MemberDirectory& files = *cluster_config().directory;
+  RETURN_IF_ERROR(files.write(kFormerPeersFile, raft::comma_list(urls)));
+  if (server_) RETURN_IF_ERROR(files.order_set_aside());
+  return true;
 }
 
 raft::Soundness KvParticipant::soundness() const {
@@ -215,6 +225,8 @@ void KvParticipant::write_last_start_file() {
 
 raft::Result<raft::RunningReplica*> KvParticipant::start_replica() {
   ReplicaServerOptions options = server_options(config_, list(), last_start_.peer_urls);
+  options.public_key = stored_key();
+  options.late_members = late_members();
   options.kept_history = {.is_noted = cluster_config().directory->has(kKeepsHistoryFile),
                           .applies = config_.compacts_by_default,
                           .note = [this] {

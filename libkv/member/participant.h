@@ -56,8 +56,6 @@ class KvParticipant final : public raft::Participant {
   /// Whether this is a learner that the leader will make a voter by itself.
   [[nodiscard]] bool awaits_promotion() const;
   [[nodiscard]] std::string status_line() const;
-  /// See access.h.
-  [[nodiscard]] raft::Result<void> check_ports_of_cluster() const;
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }
   [[nodiscard]] const DataDirectory& directory() const { return directory_; }
@@ -77,6 +75,10 @@ class KvParticipant final : public raft::Participant {
   raft::Result<raft::Finding> repair_at_start(const raft::Damage& damage,
                                               const std::stop_token& stop) override;
   std::optional<raft::Damage> find_damage_behind(const raft::Error& error) override;
+  bool is_replaying_log() const override {
+    return server_->members().size() == 1 && server_->status().applied < storage_->log().initial_state().last;
+  }
+  raft::Result<bool> order_rejoin(const std::vector<std::string>& urls) override;
   raft::Result<void> request_repair(const raft::RepairRequest& request) override;
   std::string respond(raft::PeerRequest request) const override;
   raft::Soundness soundness() const override;

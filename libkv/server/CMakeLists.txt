@@ -10,7 +10,7 @@ kvd_module(kv_server
   COLD_SOURCES
     divergence/divergence_detector.cc divergence/state_comparison.cc
     health/condition.cc health/damage_monitor.cc health/health_monitor.cc
-    membership/membership_requests.cc membership/version_monitor.cc membership/voter_names.cc
+    membership/key_publisher.cc membership/membership_requests.cc membership/version_monitor.cc membership/voter_names.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_cluster raft_replica OpenSSL::Crypto Boost::json PkgConfig::CRYPT)

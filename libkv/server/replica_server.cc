@@ -11,6 +11,7 @@
 #include "libkv/server/health/health_monitor.h"
 #include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_context.h"
+#include "libkv/server/membership/key_publisher.h"
 #include "libkv/server/membership/membership_requests.h"
 #include "libkv/server/membership/version_monitor.h"
 #include "libkv/server/membership/voter_names.h"
@@ -23,6 +24,7 @@
 #include "libkv/server/space/space_monitor.h"
 #include "libkv/server/waiting_writes.h"
 #include "libkv/server/watch_service.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
@@ -89,13 +91,16 @@ class ReplicaServerImpl final : public ReplicaServer,
                   .clients_may_return = [this] { return gate_.clients_may_return(); }}),
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
                 machine().leases(), [this] { driver_->wake(); }),
-        versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
+        versions_(
+            options.supported_version, *this, [this] { return machine().command_version(); },
+            options.late_members),
         membership_({.strict_reconfig_check = options.strict_reconfig_check,
                      .request_timeout = options.request_timeout,
                      .peers_changed = events_.peers_changed,
                      .own_urls = options.peer_urls,
                      .urls_updated = events_.peer_urls_updated,
-                     .may_share_urls = [this] { return machine().command_version() >= kSwappedUrlsVersion; }},
+                     .may_share_urls = [this] { return machine().command_version() >= kSwappedUrlsVersion; },
+                     .admission = options.admission},
                     options.replica.self, *this),
         members_(forwarding_options(options, kPromotionRequestsMax), *this, machine(), membership_),
         auth_(auth_options(options), *this),
@@ -157,6 +162,7 @@ class ReplicaServerImpl final : public ReplicaServer,
     auth_.await_principal(token, client, std::move(done));
   }
   AuthCounts auth_counts() const override { return auth_.counts(); }
+  void close_peer_ports(const std::function<void(const std::string&)>& done) override;
   Watches& watches() override { return watches_; }
   ReadView local_view() const override { return machine().view(); }
   std::unique_ptr<DatabaseSnapshot> open_rows() const override;
@@ -232,7 +238,12 @@ class ReplicaServerImpl final : public ReplicaServer,
   raft::MembershipManager& membership() override { return membership_; }
   std::vector<raft::NodeId> removed_members() const override { return machine().removed_members(); }
   bool was_removed(raft::NodeId id) const override { return machine().was_removed(id); }
-  bool has_data() const override { return local_view().revision() > 1; }
+  bool needs_login() const override { return auth_enabled(); }
+  bool stores_keys() const override { return machine().command_version() >= kMemberKeysVersion; }
+  bool has_data() const override {
+    return local_view().revision() > 1 || !lease_ids().empty() || auth()->revision() > 1 ||
+           members().size() > 1;
+  }
   bool has_applied_all() const override { return driver_->backlog() == 0; }
   bool request_check(std::uint64_t nonce) override {
     if (damage_.request_check(nonce)) return true;
@@ -283,6 +294,7 @@ class ReplicaServerImpl final : public ReplicaServer,
   [[nodiscard]] std::optional<ServingJudge::Observation> observe() const;
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
+  [[nodiscard]] bool lacks_keys() const;
   bool await_files() const;
   void note_state();
   void note_leader_commit(const raft::AppendEntries& append);
@@ -310,6 +322,7 @@ class ReplicaServerImpl final : public ReplicaServer,
   raft::MembershipManager membership_;
   MembershipRequests members_;
   VoterNames names_{options_.members_publish_names, *this, machine()};
+  KeyPublisher key_{options_.public_key, *this, machine()};
   Authenticator auth_;
   SpaceMonitor space_;
   HealthMonitor health_{{.election_timeout = election_timeout(options_),
@@ -351,6 +364,7 @@ class ReplicaServerImpl final : public ReplicaServer,
       {versions_, {kVersion}},
       {members_, {kPromotion, kPeerUrls}},  // a new member can connect
       {names_},
+      {key_},
       {auth_},  // a new token is valid
       {space_, {kDiskNearlyFull, kClock, kQuota}},
       {health_},
@@ -466,6 +480,32 @@ void ReplicaServerImpl::move_leader(raft::NodeId target, TransferDone done) {
   if (target != self()) driver_->transfer_leadership(target);
 }
 
+/// Whether only the members' keys could keep strangers out, but the cluster does not have them yet.
+bool ReplicaServerImpl::lacks_keys() const {
+  if (stores_keys() || !membership_.admission().would_check()) return false;
+  const auto is_plain = [](const std::string& text) {
+    const auto url = raft::parse_url(text);
+    return url && !url->has_tls() && !raft::is_local_url(*url);
+  };
+  const auto has_plain_url = [&](const MemberInfo& one) {
+    return std::ranges::any_of(one.peer_urls, is_plain);
+  };
+  return options_.has_open_peer_port || std::ranges::any_of(members(), has_plain_url);
+}
+
+void ReplicaServerImpl::close_peer_ports(const std::function<void(const std::string&)>& done) {
+  if (!lacks_keys()) return done("");
+  versions_.confirm_early(kMemberKeysVersion, VersionMonitor::Clock::now(), [this, done](bool has_confirmed) {
+    const std::string text = has_confirmed ? "the upgrade is now confirmed, so that the members can check "
+                                             "each other's keys; a rollback is no longer possible"
+                                           : "the members only check each other's keys once the upgrade is "
+                                             "confirmed, which needs all of them to run this release";
+    report(raft::LogLevel::kWarning, has_confirmed ? "upgrade-confirmed" : "upgrade-not-confirmed",
+           {{"msg", text}});
+    done(text);
+  });
+}
+
 void ReplicaServerImpl::send(raft::NodeId to, const ComponentMessage& message) {
   std::vector<raft::Message> messages;
   // The leader may rely on this term: on_status_changed() has stored it before any vote in it was sent.
@@ -565,6 +605,9 @@ ServerStatus ReplicaServerImpl::status() const {
   status.heartbeats_late = leader_.heartbeats_late();
   status.peer_losses = driver_->peer_losses();
   status.conditions_begun = health_.count();
+  status.is_peer_port_open =
+      !stores_keys() && has_state() && membership_.admission().is_closed() && lacks_keys();
+  status.not_admitted = membership_.admission().waiting(MemberComponent::Clock::now());
   requests_.fill_counts(status);
   return status;
 }

@@ -19,6 +19,7 @@
 #include "libkv/server/space/history_compactor.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/base/waiter.h"
+#include "libraft/cluster/admission.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/counters.h"
@@ -81,6 +82,11 @@ struct ReplicaServerOptions {
   /// Whether each member writes a PublishMemberOp when it has started, as those of kvd do. Voters then only
   /// change when those that come and go have names, so that no empty data directory gets their IDs.
   bool members_publish_names = false;
+  raft::AdmissionRules admission = {};
+  std::string public_key = {};  ///< of this member; empty if it has none
+  /// Whether other machines can connect to the peer port without a verified certificate.
+  bool has_open_peer_port = false;
+  std::vector<raft::NodeId> late_members = {};  ///< see VersionMonitor
 };
 
 /// Not owned. They must exist longer than the server.

@@ -156,6 +156,10 @@ struct ServerStatus {
   std::uint64_t proposals_repeated = 0;  ///< because they were lost when the leader changed
   std::uint64_t reads_failed = 0;        ///< linearizable reads that failed
   std::uint64_t conditions_begun = 0;
+  /// The members in whose place a server waits that this one does not admit (libraft/cluster/admission.h).
+  std::vector<raft::NodeId> not_admitted = {};
+  bool is_peer_port_open =
+      false;  ///< although clients need a login or a certificate, until the upgrade is confirmed
 };
 
 /// The fields that every response header contains (ETCD_API.md#response-headers).
@@ -280,6 +284,10 @@ class ServerLogins {
   /// Returns the hash of a password. Requires is_hashable (libkv/server/authentication/passwords.h).
   virtual void hash_password(std::string password, HashDone done) = 0;
   [[nodiscard]] virtual AuthCounts auth_counts() const = 0;
+  /// Follows the enabling of authentication. If the peer ports need the members' keys to keep strangers out,
+  /// and an unconfirmed upgrade is in the way, confirms it. Passes `done` what the administrator should know,
+  /// if anything.
+  virtual void close_peer_ports(const std::function<void(const std::string& warning)>& done) { done(""); }
 };
 
 /// Lists and changes the members.

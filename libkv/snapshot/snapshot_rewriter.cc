@@ -11,7 +11,8 @@ namespace kv {
 
 /// Alarms name members that do not exist in the new cluster. The sessions belong to clients of the old
 /// cluster. Their ids contain its cluster id, so the new cluster rejects them.
-bool SnapshotRewriter::keeps(std::string_view key) {
+bool SnapshotRewriter::keeps(std::string_view key) const {
+  if (key == kCommandVersionKey) return command_version.empty();
   return !key.starts_with(kMemberPrefix) && !key.starts_with(kAlarmPrefix) &&
          !key.starts_with(kSessionPrefix);
 }

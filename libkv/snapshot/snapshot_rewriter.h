@@ -29,9 +29,11 @@ struct SnapshotRewriter {
   std::int64_t bump = 0;
   /// Revisions before the newest one count as compacted, even if `bump` is 0.
   bool mark_compacted = false;
+  /// If not empty, the value of the row kCommandVersionKey, in place of that in the snapshot.
+  std::string command_version = {};
 
   /// Whether the new state has this row of the snapshot.
-  [[nodiscard]] static bool keeps(std::string_view key);
+  [[nodiscard]] bool keeps(std::string_view key) const;
   /// Both return kLimit if the revision cannot be increased by `bump`.
   [[nodiscard]] raft::Result<EndMark> rewrite(EndMark mark) const;
   [[nodiscard]] raft::Result<SnapshotHeader> rewrite(const SnapshotHeader& header,

@@ -62,6 +62,10 @@ raft::Result<void> StateSink::begin(const SnapshotHeader& header) {
   if (options_.rewriter) {
     ASSIGN_OR_RETURN(header_, options_.rewriter->rewrite(header, options_.cluster_id));
     for (const auto& [key, value] : options_.rewriter->members) rows_->put(key, value);
+    if (const std::string& version = options_.rewriter->command_version; !version.empty()) {
+      rows_->put(kCommandVersionKey, version);
+      wants_generations_ = allows_generations(version);
+    }
   } else {
     RETURN_IF_ERROR(check_snapshot_cluster(header.cluster_id, options_.cluster_id));
   }
@@ -76,7 +80,7 @@ raft::Result<void> StateSink::add_row(std::string_view key, std::string_view val
     return raft::fail(ErrorCode::kCorruption, "byte " + std::to_string(reader_.bytes()),
                       "unexpected row, which must be in the header");
   }
-  if (options_.rewriter && !SnapshotRewriter::keeps(key)) return {};
+  if (options_.rewriter && !options_.rewriter->keeps(key)) return {};
   if (key == kCommandVersionKey) wants_generations_ = allows_generations(value);
   if (key.starts_with(kRecordPrefix)) {
     if (std::exchange(wants_generations_, false)) {

@@ -48,4 +48,10 @@ bool share_url(const std::vector<std::string>& left, const std::vector<std::stri
                              [&](const std::string& url) { return known.contains(canonical_text(url)); });
 }
 
+bool is_local_url(const Url& url) {
+  const std::string host = canonical_url(url).host;
+  return !url.unix_path.empty() || host == "localhost" || host == "::1" ||
+         (url.is_address() && host.starts_with("127."));
+}
+
 }  // namespace raft

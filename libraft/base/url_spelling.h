@@ -20,4 +20,7 @@ RAFT_EXPORT bool same_urls(const std::vector<std::string>& left, const std::vect
 /// Whether they have at least one in common.
 RAFT_EXPORT bool share_url(const std::vector<std::string>& left, const std::vector<std::string>& right);
 
+/// Whether only this machine can connect to the URL.
+RAFT_EXPORT bool is_local_url(const Url& url);
+
 }  // namespace raft

@@ -100,6 +100,8 @@ struct ClusterConfig {
   std::vector<std::string> join_peers;
   bool has_lost_data = false;  ///< it is known to have run with other data
   bool replace_lost_members = true;
+  /// Whether the member has a key pair (admission.h), which it draws from `random`.
+  bool has_key = false;
 
   /// Whether a member of the cluster has the place of this server, whatever its ID.
   std::function<bool(const MemberInfo&)> is_own;

@@ -28,6 +28,9 @@ class RAFT_EXPORT ClusterContext {
   [[nodiscard]] virtual Configuration configuration() const = 0;
   /// See AddRules.
   [[nodiscard]] virtual bool inherits_urls() const = 0;
+  /// See AdmissionFacts.
+  [[nodiscard]] virtual bool needs_login() const { return false; }
+  [[nodiscard]] virtual bool stores_keys() const { return false; }
   /// Returns why `change` must not be proposed to replace `lost`, and what to do. Empty if it may.
   [[nodiscard]] virtual std::string objection_to(const MemberChange& change,
                                                  const MemberInfo& lost) const = 0;
@@ -58,7 +61,7 @@ class RAFT_EXPORT RunningReplica : public ClusterContext {
 
   /// Whether the member has left both the table and the applied configuration.
   [[nodiscard]] virtual bool was_removed(NodeId id) const = 0;
-  /// Whether a client has written anything.
+  /// Whether a client has changed anything.
   [[nodiscard]] virtual bool has_data() const = 0;
   /// Whether all entries are applied that this member knows to be committed.
   [[nodiscard]] virtual bool has_applied_all() const = 0;

@@ -7,6 +7,15 @@
 #include "libraft/core/membership.h"
 
 namespace raft {
+namespace {
+
+std::string signed_part_of_list(std::uint64_t nonce, std::string_view content) {
+  std::string text = "kvd member list";
+  ByteWriter(text).u64(nonce);
+  return text.append(content);
+}
+
+}  // namespace
 
 MemberList initial_member_list(const ClusterConfig& config) {
   MemberList member_list{.is_initial_member = true};
@@ -70,6 +79,27 @@ Result<MemberList> decode_member_list(const MemberCodec& codec, std::string_view
   }
   if (!reader.done()) return fail(ErrorCode::kCorruption, "member list", "malformed");
   return member_list;
+}
+
+std::string sign_member_list(const MemberKey& key, std::uint64_t nonce, bool is_closed,
+                             std::string_view list) {
+  const std::string content = std::string(1, static_cast<char>(is_closed)).append(list);
+  std::string bytes = response_tag(PeerRequest::kSignedMembers);
+  ByteWriter writer(bytes);
+  writer.bytes(key.public_key());
+  writer.bytes(key.sign(signed_part_of_list(nonce, content)));
+  return bytes + content;
+}
+
+SignedMemberList verify_member_list(std::uint64_t nonce, std::string_view response) {
+  const auto body = response_body(PeerRequest::kSignedMembers, response);
+  if (!body) return {.key = "", .list = response};
+  ByteReader reader(*body);
+  const std::string_view key = reader.bytes();
+  const std::string_view signature = reader.bytes();
+  if (!reader.ok() || !is_signed_by(key, signed_part_of_list(nonce, reader.rest()), signature)) return {};
+  const bool is_closed = reader.u8() == 1;
+  return {.key = std::string(key), .list = reader.rest(), .is_closed = is_closed};
 }
 
 std::vector<std::string> peer_urls_in_settings(const ClusterConfig& config) {

@@ -38,6 +38,19 @@ std::string encode_join_response(const MemberCodec& codec, const MemberList& lis
 /// not part of the encoding.
 RAFT_EXPORT Result<MemberList> decode_member_list(const MemberCodec& codec, std::string_view bytes);
 
+/// Encodes the response to PeerRequest::kSignedMembers. `list` is the result of encode_member_list().
+RAFT_EXPORT std::string sign_member_list(const MemberKey& key, std::uint64_t nonce, bool is_closed,
+                                         std::string_view list);
+
+struct SignedMemberList {
+  std::string key;         ///< of the member that has signed it; empty if it is not signed
+  std::string_view list;   ///< for decode_member_list()
+  bool is_closed = false;  ///< that member checks the keys of its peers
+};
+/// Decodes a response to the request with this nonce. A member without a key sends a plain list. If the
+/// signature is invalid, the result is empty.
+RAFT_EXPORT SignedMemberList verify_member_list(std::uint64_t nonce, std::string_view response);
+
 /// Returns the addresses of the other members in the settings.
 RAFT_EXPORT std::vector<std::string> peer_urls_in_settings(const ClusterConfig& config);
 

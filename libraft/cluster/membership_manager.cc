@@ -43,9 +43,15 @@ MembershipManager::MembershipManager(const Options& options, NodeId self, Cluste
                  {.urls_reported = std::bind_front(&PeerDirectory::set_reported_urls, &peers_),
                   .updated = options.urls_updated,
                   .peers = [this] { return peers_.all(); },
-                  .may_share_urls = options.may_share_urls}) {}
+                  .may_share_urls = options.may_share_urls}),
+      admission_(options.admission, {.needs_login = [this] { return context_.needs_login(); },
+                                     .stores_keys = [this] { return context_.stores_keys(); },
+                                     .members = [this] { return context_.members(); },
+                                     .removed_members = [this] { return context_.removed_members(); },
+                                     .configuration = [this] { return context_.configuration().members; }}) {}
 
 void MembershipManager::on_changed(std::vector<MemberInfo> peers) {
+  admission_.remember(peers);
   PeerDirectory::AppliedState applied{.members = std::move(peers),
                                       .configuration = context_.configuration().members,
                                       .removed_members = context_.removed_members()};
@@ -139,7 +145,7 @@ std::optional<ChangeRefusal> MembershipManager::check_change(const MemberChange&
 
 /// The new member does not count before it has caught up and can vote. Until then, the lost one remains a
 /// member, so this is safe even if it was not lost.
-std::string MembershipManager::replace_lost(NodeId lost, std::uint64_t nonce) {
+std::string MembershipManager::replace_lost(NodeId lost, std::uint64_t nonce, const PeerProof& server) {
   if (!context_.is_leader()) return context_.has_leader() ? "" : "the cluster has no leader";
   const std::vector<MemberInfo> members = context_.members();
   const std::optional<MemberChange> op = replacement_of(members, lost, nonce, context_.inherits_urls());
@@ -148,6 +154,9 @@ std::string MembershipManager::replace_lost(NodeId lost, std::uint64_t nonce) {
   const bool adds = op->kind == MemberChange::Kind::kAdd;
   if (std::string objection = context_.objection_to(*op, member); !objection.empty()) return objection;
   if (context_.connected(lost)) return "that member is running, with another data directory";
+  if (std::string refusal = admission_.check_replacement(member, server, nonce, Clock::now());
+      !refusal.empty())
+    return refusal;
   // A member that was added and has not joined yet has no vote, so the majority does not depend on it.
   const bool has_vote = is_in(context_.configuration().members.voters, lost);
   if (has_vote && check_change(*op))

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/cluster/admission.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/peer_directory.h"
 #include "libraft/cluster/peer_url_announcer.h"
@@ -57,6 +58,7 @@ class RAFT_EXPORT MembershipManager {
     OwnPeerUrls own_urls = {};
     std::function<void()> urls_updated;
     std::function<bool()> may_share_urls;
+    AdmissionRules admission = {};
   };
 
   MembershipManager(const Options& options, NodeId self, ClusterContext& context);
@@ -64,6 +66,8 @@ class RAFT_EXPORT MembershipManager {
   [[nodiscard]] PeerDirectory& peers() { return peers_; }
   [[nodiscard]] const PeerDirectory& peers() const { return peers_; }
   [[nodiscard]] PeerUrlAnnouncer& announcer() { return announcer_; }
+  [[nodiscard]] Admission& admission() { return admission_; }
+  [[nodiscard]] const Admission& admission() const { return admission_; }
 
   /// See check_reconfiguration().
   [[nodiscard]] std::optional<ChangeRefusal> check_change(const MemberChange& change) const;
@@ -72,7 +76,7 @@ class RAFT_EXPORT MembershipManager {
   void await_configuration(std::optional<NodeId> voter, Configured done);
   /// A server with an empty data directory, which `nonce` identifies, asks for the place of `lost`. Returns
   /// for its operator what happens or prevents it; empty if another member is the leader.
-  std::string replace_lost(NodeId lost, std::uint64_t nonce);
+  std::string replace_lost(NodeId lost, std::uint64_t nonce, const PeerProof& server = {});
   /// A peer has reported that the removal of this member is complete, which it cannot learn from its own log.
   void confirm_removal();
   /// Whether this member is connected to a majority of the voters.
@@ -99,6 +103,7 @@ class RAFT_EXPORT MembershipManager {
   ConnectionTracker connections_;
   PeerDirectory peers_;
   PeerUrlAnnouncer announcer_;
+  Admission admission_;
   std::atomic<bool> is_replacing_ = false;    // replace_lost() has proposed a change that is not applied yet
   Clock::time_point connections_checked_at_;  // when the connections were checked; only for on_tick()
   std::atomic<bool> is_removal_confirmed_ = false;

@@ -6,6 +6,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
+#include "libraft/net/member_key.h"
 
 namespace raft {
 namespace {
@@ -15,17 +16,22 @@ struct RequestFormat {
   std::string_view tag;  // the request begins with it
   std::size_t body_bytes;
   std::string_view response_tag;
+  std::size_t optional_bytes = 0;  // which may follow the body
+
+  [[nodiscard]] bool allows(std::size_t bytes) const {
+    return bytes == body_bytes || bytes == body_bytes + optional_bytes;
+  }
 };
 
 constexpr auto kRequestFormats = std::to_array<RequestFormat>({
     {PeerRequest::kMembers, "", 0, "\x01"},
-    {PeerRequest::kBootstrap, "\x01", 32, "\x02"},
+    {PeerRequest::kBootstrap, "\x01", 32, "\x02", kMemberKeyBytes + kSignatureBytes},
     {PeerRequest::kJoin, "\x03", 8, "\x03"},
     {PeerRequest::kReport, "\x05", 0, "\x05"},
     {PeerRequest::kCheck, "\x06", 8, "\x06"},
+    {PeerRequest::kSignedMembers, "\x08", 8, "\x08"},
     {PeerRequest::kFormats, "\x04", 0, "\x04"},
     {PeerRequest::kRestore, "\x07", 0, "\x07"},
-    {PeerRequest::kAccess, "access", 0, "access"},
 });
 
 consteval bool lists_each_request_once() {
@@ -37,7 +43,7 @@ consteval bool lists_each_request_once() {
       if (one.tag == other.tag || one.response_tag.front() == other.response_tag.front()) return false;
     }
   }
-  return kRequestFormats.back().kind == PeerRequest::kAccess;
+  return kRequestFormats.back().kind == PeerRequest::kRestore;
 }
 static_assert(lists_each_request_once());
 
@@ -53,7 +59,7 @@ std::uint64_t DecodedRequest::nonce() const {
 }
 
 std::string encode_request(PeerRequest kind, std::string_view body) {
-  RAFT_CHECK(body.size() == format_of(kind).body_bytes);
+  RAFT_CHECK(format_of(kind).allows(body.size()));
   return std::string(format_of(kind).tag).append(body);
 }
 
@@ -65,7 +71,7 @@ std::string encode_request(PeerRequest kind, std::uint64_t nonce) {
 
 DecodedRequest decode_request(std::string_view bytes) {
   for (const RequestFormat& format : kRequestFormats) {
-    if (bytes.starts_with(format.tag) && bytes.size() == format.tag.size() + format.body_bytes)
+    if (bytes.starts_with(format.tag) && format.allows(bytes.size() - format.tag.size()))
       return {.kind = format.kind, .body = bytes.substr(format.tag.size())};
   }
   return {};

@@ -16,17 +16,17 @@ enum class PeerRequest : std::uint8_t {
   kJoin,       ///< the list of members, once the leader has confirmed that it is current
   kReport,     ///< from a member with damaged files: whether those of the receiver are sound
   kCheck,      ///< from the same: asks the receiver to check its files
+  kSignedMembers,  ///< the list of members, signed with the key of the receiver
   // The program answers the following ones. libkv/member/FORMAT.md has their bytes.
   kFormats,  ///< the command version of the cluster
   kRestore,  ///< the record of a restored member
-  kAccess,   ///< whether the store needs a login, and whether the peer port is protected
 };
 
 struct DecodedRequest {
   PeerRequest kind = PeerRequest::kMembers;
-  std::string_view body;  ///< has the size that this kind of request requires
+  std::string_view body;  ///< has a size that this kind of request allows
 
-  /// The body of kJoin and kCheck.
+  /// The body of kJoin, kCheck and kSignedMembers.
   [[nodiscard]] RAFT_EXPORT std::uint64_t nonce() const;
 };
 

@@ -85,8 +85,8 @@ void Peers::log_names(const std::vector<MemberInfo>& members) {
   }
 }
 
-void Peers::look_up(bool has_leader, const Found& found, const std::vector<MemberInfo>& known,
-                    Clock::time_point now) {
+void Peers::look_up(bool has_leader, const Found& found, Admission& admission,
+                    const std::vector<MemberInfo>& known, Clock::time_point now) {
   if (has_leader) led_at_ = now;
   const bool is_lost = known.empty() || now - led_at_ >= kLookupInterval;
   if (!lookup_ && now >= next_lookup_ && (must_ask_.exchange(false) || is_lost)) {
@@ -95,24 +95,35 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
     std::vector<std::string> urls = without_outdated_http(config_, peer_urls_in_settings(config_));
     for (const MemberInfo& member : known) add_missing(urls_to_ask(config_, config_.urls_of(member)), urls);
     std::erase_if(urls, [this](const std::string& url) { return share_url({url}, texts(config_.own_urls)); });
-    static_cast<void>(lookup_.emplace(config_, encode_request(PeerRequest::kMembers))
+    nonce_ = config_.random();
+    static_cast<void>(lookup_.emplace(config_, encode_request(PeerRequest::kSignedMembers, nonce_))
                           .ask(urls));  // those before an error are enough
   }
   if (!lookup_ && now >= next_search_) seek_displaced(known, now);
   while (lookup_ && !lookup_->is_done()) {
     const auto response = lookup_->next(kLookupTime);
     if (!response) return;
-    if (!response->list || response->list->cluster != cluster_) continue;
+    if (!response->bytes) continue;
+    const SignedMemberList answer = verify_member_list(nonce_, *response->bytes);
+    const auto list = decode_member_list(config_.codec, answer.list);
+    if (!list || list->cluster != cluster_) continue;
     if (const auto displaced = sought_.find(response->peer); displaced != sought_.end()) {
       found(displaced->second, {response->peer});
       continue;
     }
-    const std::vector<MemberInfo>& listed = response->list->members;
+    const std::vector<MemberInfo>& listed = list->members;
+    const PeerProof sender{.key = answer.key, .has_certificate = verifies_certificate_at(response->peer)};
+    if (!admission.learn(sender, response->peer, listed, answer.is_closed)) continue;
     for (const MemberInfo& member : listed) {
       if (member.id != self_) found(member.id, with_configured_urls(member, listed).peer_urls);
     }
   }
   lookup_.reset();
+}
+
+bool Peers::verifies_certificate_at(const std::string& url) const {
+  const auto parsed = parse_url(url);
+  return parsed && parsed->has_tls() && verifies_peers(config_.tls);
 }
 
 /// A copy of a member may have announced its own URLs and gone, while the original is still where the

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "libraft/base/log_event.h"
+#include "libraft/cluster/admission.h"
 #include "libraft/cluster/config.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peer_poll.h"
@@ -54,8 +55,8 @@ class RAFT_EXPORT Peers {
   /// While a member is down, others can join the cluster, and even lead it. It cannot learn of them from the
   /// log, because it must answer them to receive it. So if an unknown server has connected, or there is no
   /// leader, it asks the `known` members and those in the settings. Waits for them only for a moment.
-  void look_up(bool has_leader, const Found& found, const std::vector<MemberInfo>& known,
-               Clock::time_point now);
+  void look_up(bool has_leader, const Found& found, Admission& admission,
+               const std::vector<MemberInfo>& known, Clock::time_point now);
 
   /// Logs the name and the peer URLs of each member once, and again after a change. Other log lines only have
   /// its ID.
@@ -63,6 +64,7 @@ class RAFT_EXPORT Peers {
 
  private:
   void seek_displaced(const std::vector<MemberInfo>& known, Clock::time_point now);
+  [[nodiscard]] bool verifies_certificate_at(const std::string& url) const;
   MemberInfo with_configured_urls(MemberInfo member, const std::vector<MemberInfo>& table) const;
 
   const ClusterConfig& config_;
@@ -78,6 +80,7 @@ class RAFT_EXPORT Peers {
   Clock::time_point next_lookup_;
   Clock::time_point next_search_ = config_.now() + kLookupInterval;
   std::map<std::string, NodeId> sought_;  // by URL, if the lookup is that of seek_displaced()
+  std::uint64_t nonce_ = 0;               // of the lookup
   std::optional<PeerPoll> lookup_;        // while requests are in progress
 };
 

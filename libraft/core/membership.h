@@ -80,6 +80,7 @@ struct MemberInfo {
   std::optional<NodeId> replaces = {};
   /// The peer URLs are from the member itself, or from a copy of it, and not from an administrator.
   bool has_announced_urls = false;
+  std::string key = {};  ///< its public key (libraft/cluster/admission.h); empty until it has published one
 
   bool operator==(const MemberInfo&) const = default;
 };

@@ -14,6 +14,7 @@ inline constexpr const char* kCopiedFile = "copied";    ///< in the log
 inline constexpr const char* kFirstStartFile = "first-start";
 inline constexpr const char* kFoundingFile = "founding";
 inline constexpr const char* kFormerClusterFile = "former-cluster";
+inline constexpr const char* kMemberKeyFile = "member-key";
 inline constexpr const char* kPromiseFile = "lease-reads";
 inline constexpr const char* kRepairsFile = "repairs";
 inline constexpr const char* kNodeOptionsFile = "node-options";

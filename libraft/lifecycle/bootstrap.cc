@@ -11,6 +11,7 @@
 #include "libraft/cluster/peers.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
+#include "libraft/lifecycle/key_file.h"
 #include "libraft/membership/identity.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -57,10 +58,23 @@ bool is_of_other_cluster(const ClusterConfig& config, const std::string& token,
 }  // namespace
 
 bool are_on_loopback(const std::vector<Url>& urls) {
-  return std::ranges::all_of(urls, [](const Url& url) {
-    const std::string host = canonical_url(url).host;
-    return host == "localhost" || host == "::1" || (url.is_address() && host.starts_with("127."));
-  });
+  return std::ranges::all_of(urls, is_local_url);
+}
+
+void Callers::add(std::uint64_t cluster, const std::vector<Url>& urls) {
+  const std::lock_guard lock(mutex_);
+  for (const Url& url : urls) {
+    if (urls_.size() < kUrlsMax) urls_.emplace(cluster, url.text());
+  }
+}
+
+std::vector<std::string> Callers::of(std::uint64_t cluster) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> urls;
+  for (const auto& [caller, url] : urls_) {
+    if (caller == cluster) urls.push_back(url);
+  }
+  return urls;
 }
 
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster) {
@@ -89,12 +103,15 @@ Result<void> Bootstrap::open() {
   ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = initial_.self}, log_));
   options.member_list = [this](std::string_view request) { return respond(request); };
   options.on_other_cluster = [this](std::uint64_t cluster, NodeId) { former_cluster_ = cluster; };
+  options.on_other_urls = std::bind_front(&Callers::add, &callers_);
   // This port only says what this member waits for. Its own requests go to the hosts in the settings,
   // whose certificates are verified.
   options.verify_peer_hosts = false;
   ASSIGN_OR_RETURN(auto transport, bind_peer_port(config_, std::move(options)));
   RETURN_IF_ERROR(config_.directory->prepare());
   RETURN_IF_ERROR(poll_.open());
+  ASSIGN_OR_RETURN(const auto secret, read_key_file(*config_.directory));
+  if (auto key = MemberKey::from_secret(secret.value_or(""))) key_ = std::move(*key);
 
   const std::uint64_t options_hash = checksum(token_ + " " + config_.initial_cluster_text);
   // If the file is all that is left of a member, its nonce would let that member vote again.
@@ -256,9 +273,11 @@ std::string Bootstrap::request_for(const std::string& key) {
   peer_with_key(key).asked_at = config_.now();
   // A member that has yet to respond may know that this one has bootstrapped the cluster too.
   const bool is_lost = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked);
-  return encode_bootstrap_request({.sender = file_.state.self,
-                                   .ready = ready_for(file_.state.bootstrappers),
-                                   .replaces = is_lost ? replaces_ : std::nullopt});
+  const BootstrapRequest request{.sender = file_.state.self,
+                                 .ready = ready_for(file_.state.bootstrappers),
+                                 .replaces = is_lost ? replaces_ : std::nullopt};
+  const bool is_signed = request.replaces && has_key_of_lost_;
+  return encode_bootstrap_request(is_signed ? sign_replacement(request, *cluster_, *key_) : request);
 }
 
 void Bootstrap::on_response(Peer& peer, const Result<std::string>& bytes) {
@@ -358,6 +377,7 @@ std::string Bootstrap::on_cluster(const BootstrapReport& report, const std::stri
     was_added_ = true;
   } else {
     replaces_ = own->id;
+    has_key_of_lost_ = key_ && key_->public_key() == own->key;
   }
   return "";
 }

@@ -12,9 +12,11 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libraft/base/log_event.h"
@@ -36,6 +38,20 @@ RAFT_EXPORT bool are_on_loopback(const std::vector<Url>& urls);
 /// Says that members of `cluster` look for a peer at the address of a member that is alone, and what to do.
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster);
 
+/// The peer URLs of the members of other clusters that have called this one. Thread-safe.
+class RAFT_EXPORT Callers {
+ public:
+  /// Anybody can call, so there are no more than this.
+  static constexpr std::size_t kUrlsMax = 64;
+
+  void add(std::uint64_t cluster, const std::vector<Url>& urls);
+  [[nodiscard]] std::vector<std::string> of(std::uint64_t cluster) const;
+
+ private:
+  mutable std::mutex mutex_;  // guards urls_
+  std::set<std::pair<std::uint64_t, std::string>> urls_;
+};
+
 /// As long as this object exists, it listens on the peer port and answers the other members.
 class RAFT_EXPORT Bootstrap {
  public:
@@ -51,6 +67,11 @@ class RAFT_EXPORT Bootstrap {
   /// (the data directory is not empty), kInvalidArgument (certificates), kCancelled (`stop`), and those of
   /// the disk.
   Result<std::optional<MemberList>> run(const std::stop_token& stop);
+  /// If run() has failed because this member lists only itself, but is called by the members of a cluster:
+  /// their peer URLs.
+  [[nodiscard]] std::vector<std::string> former_peers() const {
+    return is_alone() ? callers_.of(former_cluster_) : std::vector<std::string>();
+  }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -103,10 +124,13 @@ class RAFT_EXPORT Bootstrap {
   std::optional<std::uint64_t> cluster_;
   Bootstrappers bootstrappers_;
   std::optional<NodeId> replaces_;
+  std::optional<MemberKey> key_;      // from before the data was set aside
+  bool has_key_of_lost_ = false;      // the cluster knows it as that of replaces_
   std::optional<MemberList> joined_;  // the replacement is complete
   bool was_added_ = false;            // the cluster lists this member without a name
 
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members have connected
+  Callers callers_;
 
   std::mutex mutex_;  // guards the following members
   BootstrapResponse response_;

@@ -21,7 +21,28 @@ Bootstrapper read_bootstrapper(ByteReader& from) {
   return {member, from.u64()};
 }
 
+std::string signed_part_of_request(const BootstrapRequest& request, std::uint64_t cluster) {
+  std::string text = "kvd replacement";
+  ByteWriter to(text);
+  to.u64(cluster);
+  to.u64(request.replaces.value_or(NodeId()).value());
+  to.u64(request.sender.nonce);
+  return text;
+}
+
 }  // namespace
+
+BootstrapRequest sign_replacement(BootstrapRequest request, std::uint64_t cluster, const MemberKey& key) {
+  request.signature = key.sign(signed_part_of_request(request, cluster));
+  if (!request.signature.empty()) request.key = key.public_key();
+  return request;
+}
+
+std::string proven_key(const BootstrapRequest& request, std::uint64_t cluster) {
+  const bool is_valid =
+      is_signed_by(request.key, signed_part_of_request(request, cluster), request.signature);
+  return is_valid ? request.key : "";
+}
 
 std::string encode_bootstrap_request(const BootstrapRequest& request) {
   std::string bytes;
@@ -29,7 +50,7 @@ std::string encode_bootstrap_request(const BootstrapRequest& request) {
   write(to, request.sender);
   to.u64(request.ready);
   to.u64(request.replaces.value_or(NodeId()).value());
-  return encode_request(PeerRequest::kBootstrap, bytes);
+  return encode_request(PeerRequest::kBootstrap, bytes + request.key + request.signature);
 }
 
 std::optional<BootstrapRequest> decode_bootstrap_request(std::string_view bytes) {
@@ -38,6 +59,10 @@ std::optional<BootstrapRequest> decode_bootstrap_request(std::string_view bytes)
   ByteReader from(decoded.body);
   BootstrapRequest request{.sender = read_bootstrapper(from), .ready = from.u64(), .replaces = {}};
   if (const NodeId replaces(from.u64()); replaces != NodeId()) request.replaces = replaces;
+  if (const std::string_view proof = from.rest(); !proof.empty()) {
+    request.key = proof.substr(0, kMemberKeyBytes);
+    request.signature = proof.substr(kMemberKeyBytes);
+  }
   return request;
 }
 

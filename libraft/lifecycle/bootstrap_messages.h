@@ -22,9 +22,20 @@ struct BootstrapRequest {
   std::uint64_t ready = 0;
   /// The member whose place the sender wants to take, because its data is lost.
   std::optional<NodeId> replaces;
+  /// See sign_replacement(). Both are empty if the sender proves nothing.
+  std::string key = {};
+  std::string signature = {};
 
   bool operator==(const BootstrapRequest&) const = default;
 };
+
+/// Adds the proof that the sender has the key of the member that it `replaces`. It needs no challenge:
+/// whoever repeats the request only achieves what its sender wants, a successor at that member's address.
+RAFT_EXPORT BootstrapRequest sign_replacement(BootstrapRequest request, std::uint64_t cluster,
+                                              const MemberKey& key);
+/// Returns the public key that the request proves, or an empty string.
+RAFT_EXPORT std::string proven_key(const BootstrapRequest& request, std::uint64_t cluster);
+
 std::string encode_bootstrap_request(const BootstrapRequest& request);
 /// Returns nothing if the request is malformed or has an unknown format.
 std::optional<BootstrapRequest> decode_bootstrap_request(std::string_view bytes);

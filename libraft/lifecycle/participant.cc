@@ -14,6 +14,7 @@
 #include "libraft/core/effects.h"
 #include "libraft/lifecycle/bootstrap_file.h"
 #include "libraft/lifecycle/join.h"
+#include "libraft/lifecycle/key_file.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace raft {
@@ -180,14 +181,41 @@ Result<Finding> Participant::identify() {
 Result<Finding> Participant::bootstrap(bool may_defer, const std::stop_token& stop) {
   if (!bootstrap_) RETURN_IF_ERROR(bootstrap_.emplace(config_, log_, waiting_).open());
   if (may_defer && defers_waiting()) return Finding::kNotYet;
-  ASSIGN_OR_RETURN(auto found, bootstrap_->run(stop));
-  if (found) {
-    list_ = std::move(*found);
+  auto found = bootstrap_->run(stop);
+  if (!found) {
+    ASSIGN_OR_RETURN(const bool rejoins, rejoin(bootstrap_->former_peers()));
+    return rejoins ? Result<Finding>(Finding::kMustRestart) : fail(std::move(found.error()));
+  }
+  if (*found) {
+    list_ = std::move(**found);
     return Finding::kDone;
   }
   bootstrap_.reset();
   config_.joins = true;
   return Finding::kNeverRan;
+}
+
+/// Returns whether the next start joins the former peers at `urls`.
+Result<bool> Participant::rejoin(const std::vector<std::string>& urls) {
+  if (urls.empty() || !config_.replace_lost_members) return false;
+  ASSIGN_OR_RETURN(const bool is_ordered, order_rejoin(urls));
+  if (is_ordered) {
+    log_event(log_, LogLevel::kWarning, "former-cluster-found",
+              {{"msg",
+                "a cluster expects one of its members at this address, so this one has lost its data, and "
+                "joins again"},
+               {"peer_urls", comma_list(urls)}});
+  }
+  return is_ordered;
+}
+
+Result<Finding> Participant::on_former_cluster() {
+  const std::uint64_t cluster = former_cluster_;
+  ASSIGN_OR_RETURN(const bool rejoins, rejoin(callers_.of(cluster)));
+  if (rejoins) return Finding::kMustRestart;
+  RETURN_IF_ERROR(config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, cluster)));
+  RETURN_IF_ERROR(check_former_cluster(*config_.directory));
+  return Finding::kNotYet;
 }
 
 Result<Finding> Participant::join(const std::stop_token& stop) {
@@ -201,10 +229,12 @@ Result<Finding> Participant::open_and_run() {
   RETURN_IF_ERROR(on_identified());
   ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryPrefix)));
   if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryPrefix)), *lost);
+  RETURN_IF_ERROR(load_key());
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At
   // the first start it is open already, and answers the members that have not bootstrapped the cluster yet.
   if (!bootstrap_) RETURN_IF_ERROR(open_peer_port());
   RETURN_IF_ERROR(open_storage(bootstrap_.has_value()));
+  store_key();
   opened_ = config_.directory->inodes();
   is_copy_ = config_.directory->files().has_file(config_.directory->copied_file());
   next_copy_warning_ = config_.now() + (kCopyWarningTimeouts * config_.election_timeout);
@@ -221,11 +251,55 @@ Result<Finding> Participant::open_and_run() {
     for (const MemberInfo& member : repairs_.record().members)
       replica_->membership().peers().add_urls(member.id, member.peer_urls);
   }
+  // Another member has to say which keys to check. A store that is open to all needs none.
+  if (key_ && replica_->members().empty() && admission().would_check()) peers_->on_unknown_peer();
   is_running_ = true;
   RETURN_IF_ERROR(transport_->start_without_thread(
       [this](NodeId from, std::vector<Message> messages) { replica_->receive(from, std::move(messages)); },
       [this](NodeId peer) { replica_->disconnected(peer); }));
   return Finding::kDone;
+}
+
+/// Without a key, the member runs on: it needs none in a store without logins, or with verified certificates.
+Result<void> Participant::load_key() {
+  if (!config_.has_key) return {};
+  ASSIGN_OR_RETURN(const auto stored, read_key_file(*config_.directory));
+  const std::string secret = stored ? *stored : draw_secret(config_);
+  auto key = MemberKey::from_secret(secret);
+  if (!key) {
+    log_event(log_, LogLevel::kWarning, "member-key-missing", {{"error", key.error().text()}});
+    return {};
+  }
+  key_ = std::move(*key);
+  if (!stored) unstored_secret_ = secret;
+  return {};
+}
+
+/// Only the process that has opened the log writes a key. A full disk does not prevent the start, but the key
+/// is then not published, because the next start will have another one.
+void Participant::store_key() {
+  if (!unstored_secret_) return;
+  const MemberDirectory& directory = *config_.directory;
+  if (directory.has(kMemberKeyFile)) {
+    const std::string file = directory.path(kMemberKeyFile);
+    const bool is_kept = directory.files().rename(file, file + ".damaged").has_value();
+    log_event(log_, LogLevel::kWarning, "member-key-replaced",
+              {{"msg", "the file is damaged or unreadable, so this member has a new key"},
+               {"file", file},
+               {"kept_as", is_kept ? file + ".damaged" : "nothing"}});
+  }
+  const auto written = write_key_file(directory, *unstored_secret_);
+  if (written) return unstored_secret_.reset();
+  log_event(log_, LogLevel::kError, "marker-write-failed", {{"error", written.error().text()}});
+}
+
+std::vector<NodeId> Participant::late_members() const {
+  std::vector<NodeId> late;
+  if (!list_.is_initial_member || bootstrappers_.empty()) return late;
+  for (const MemberInfo& member : list_.members) {
+    if (!std::ranges::contains(bootstrappers_, member.id, &Bootstrapper::member)) late.push_back(member.id);
+  }
+  return late;
 }
 
 std::string Participant::own_file(const char* prefix) const {
@@ -255,7 +329,12 @@ Result<void> Participant::open_peer_port() {
   ASSIGN_OR_RETURN(const auto file, read_bootstrap_file(*config_.directory));
   if (file && cluster_id_of(file->state.bootstrappers) == list_.cluster)
     bootstrappers_ = file->state.bootstrappers;
-  options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
+  options.key = key_;
+  options.check_peer = std::bind_front(&Participant::check_peer, this);
+  options.member_list = std::bind_front(&Participant::respond_to_member_list_request, this, false);
+  options.member_list_with_certificate =
+      std::bind_front(&Participant::respond_to_member_list_request, this, true);
+  options.on_other_urls = std::bind_front(&Callers::add, &callers_);
   options.is_removed = [this](NodeId id) { return replica_->was_removed(id); };
   options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
   options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
@@ -271,8 +350,15 @@ Result<void> Participant::open_peer_port() {
   return {};
 }
 
+/// Called on the thread of the transport. The peer may be a member of which this one has yet to learn.
+std::optional<Refusal> Participant::check_peer(const PeerProof& peer) {
+  auto refusal = admission().check_peer(peer, config_.now());
+  if (refusal && refusal->code != RefusalCode::kAddress && peers_->on_unknown_peer()) wake();
+  return refusal;
+}
+
 /// Called on the thread of the transport.
-std::string Participant::respond_to_member_list_request(std::string_view bytes) {
+std::string Participant::respond_to_member_list_request(bool has_certificate, std::string_view bytes) {
   const auto members = [this] {
     return encode_member_list(config_.codec, list_.cluster, replica_->members());
   };
@@ -281,7 +367,8 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
     case PeerRequest::kMembers:
       break;
     case PeerRequest::kBootstrap:
-      return respond_to_bootstrap_request(decode_bootstrap_request(bytes).value(), members());
+      return respond_to_bootstrap_request(decode_bootstrap_request(bytes).value(), has_certificate,
+                                          members());
     case PeerRequest::kJoin:
       return respond_to_join_request(request.nonce());
     case PeerRequest::kReport:
@@ -294,24 +381,32 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
     case PeerRequest::kCheck:
       if (has_failed_ || replica_->request_check(request.nonce())) break;
       return response_tag(PeerRequest::kCheck);  // the check is not complete yet
+    case PeerRequest::kSignedMembers:
+      if (!key_) break;
+      return sign_member_list(*key_, request.nonce(), replica_->stores_keys() && admission().is_closed(),
+                              members());
     case PeerRequest::kFormats:
     case PeerRequest::kRestore:
-    case PeerRequest::kAccess:
       return respond(request.kind) + members();
   }
   return members();
 }
 
-std::string Participant::respond_to_bootstrap_request(const BootstrapRequest& request, std::string members) {
+std::string Participant::respond_to_bootstrap_request(const BootstrapRequest& request, bool has_certificate,
+                                                      std::string members) {
+  const PeerProof server{.key = proven_key(request, list_.cluster), .has_certificate = has_certificate};
+  std::string replacement;
+  if (request.replaces) {
+    replacement = replica_->membership().replace_lost(*request.replaces, request.sender.nonce, server);
+    wake();  // for ask_at_addresses()
+  }
   return encode_bootstrap_response(
       {.report = {.cluster = list_.cluster,
                   .sender = {.member = list_.self},
                   .bootstrappers = bootstrappers_},
        .token = config_.joins ? "" : config_.token,  // a member that has joined may only have the default
        .member_list = std::move(members),
-       .replacement = request.replaces
-                          ? replica_->membership().replace_lost(*request.replaces, request.sender.nonce)
-                          : ""});
+       .replacement = std::move(replacement)});
 }
 
 /// This member may be behind. After a linearizable read, which the leader confirms, it knows everything that
@@ -351,6 +446,11 @@ bool Participant::knows_members() const {
 /// only believed while nothing was written here. A cluster that was restored or recovered has no
 /// bootstrappers, so its former members cannot stop it.
 void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted) {
+  // Without certificates, the caller may be any stranger, who must not be able to stop a closed store that is
+  // in use.
+  const bool is_verified =
+      verifies_peers(config_.tls) && std::ranges::all_of(config_.listen_peer_urls, &Url::has_tls);
+  if (!is_verified && admission().is_closed() && replica_->has_data()) return;
   // A program may add its former peers again at once. They belong to the other cluster, so they never vote
   // here.
   const bool is_sought =
@@ -396,22 +496,40 @@ Result<Finding> Participant::keep_running() {
   if (has_failed_) return fail(failure_);
   if (is_removed()) return on_removed();
   RETURN_IF_ERROR(check_directory());
-  if (former_cluster_ != 0) {
-    RETURN_IF_ERROR(
-        config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));
-    RETURN_IF_ERROR(check_former_cluster(*config_.directory));
-  }
+  if (former_cluster_ != 0 && !is_replaying_log()) return on_former_cluster();
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
   if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
   if (is_copy_) maintain_copy();
   complete_repair();
   const std::vector<MemberInfo> known = replica_->members();
   peers_->log_names(known);
+  ask_at_addresses(known);
   // A new member has no table of members until it has received a snapshot.
   peers_->look_up(replica_->has_leader(),
-                  std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()),
+                  std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()), admission(),
                   known.empty() ? list_.members : known, config_.now());
   return Finding::kNotYet;
+}
+
+/// Finds out which server waits at the address of each member that has never run, and that one wants to
+/// replace.
+void Participant::ask_at_addresses(const std::vector<MemberInfo>& known) {
+  for (const NodeId id : admission().take_members_to_ask()) {
+    const MemberInfo* const member = find_member(known, id);
+    if (member == nullptr) continue;
+    const auto note_nonce = [&](const PeerPoll::Response& response) {
+      const auto answer = decode_bootstrap_response(response.bytes.value_or(""));
+      if (!answer || answer->report.cluster) return false;
+      admission().found_at_address(id, answer->report.sender.nonce);
+      return true;
+    };
+    ask_peers(config_, urls_to_ask(config_, config_.urls_of(*member)), encode_bootstrap_request({}),
+              note_nonce);
+  }
+}
+
+Admission& Participant::admission() const {
+  return replica_->membership().admission();
 }
 
 void Participant::set_damage(std::optional<Damage> damage) {

@@ -124,6 +124,11 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] const MemberList& list() const { return list_; }
   /// Whether it is known who has bootstrapped the cluster. It is not after a restore.
   [[nodiscard]] bool knows_bootstrappers() const { return !bootstrappers_.empty(); }
+  /// The initial members that took no part in the bootstrap.
+  [[nodiscard]] std::vector<NodeId> late_members() const;
+  /// The public key that this member has at its next start too, or an empty string. Only from start_replica()
+  /// on.
+  [[nodiscard]] std::string stored_key() const { return key_ && !unstored_secret_ ? key_->public_key() : ""; }
   /// Whether start_replica() has succeeded. Thread-safe.
   [[nodiscard]] bool is_running() const { return is_running_; }
   /// The program has recorded that the next start sets data aside.
@@ -180,6 +185,12 @@ class RAFT_EXPORT Participant {
 
   /// Returns the damage that has caused an error which would stop the member, if there is any.
   virtual std::optional<Damage> find_damage_behind(const Error& error) = 0;
+  /// Whether the state may still lack writes that were acknowledged before this start.
+  [[nodiscard]] virtual bool is_replaying_log() const { return false; }
+  /// This member lists only itself and has lost its disk, and its former peers at `urls` are calling it. If
+  /// it has acknowledged no write, stops its replica, records that the next start joins them, and returns
+  /// true.
+  virtual Result<bool> order_rejoin(const std::vector<std::string>& /*urls*/) { return false; }
   /// Calls order_repair(). If it succeeds, the member restarts.
   virtual Result<void> request_repair(const RepairRequest& request) {
     return order_repair(config_, request, log_);
@@ -210,8 +221,16 @@ class RAFT_EXPORT Participant {
   bool try_repair(RepairRequest request);
   void complete_repair();
   Result<void> open_peer_port();
-  std::string respond_to_member_list_request(std::string_view bytes);
-  std::string respond_to_bootstrap_request(const BootstrapRequest& request, std::string members);
+  [[nodiscard]] Admission& admission() const;
+  void ask_at_addresses(const std::vector<MemberInfo>& known);
+  Result<void> load_key();
+  void store_key();
+  std::optional<Refusal> check_peer(const PeerProof& peer);
+  Result<bool> rejoin(const std::vector<std::string>& urls);
+  Result<Finding> on_former_cluster();
+  std::string respond_to_member_list_request(bool has_certificate, std::string_view bytes);
+  std::string respond_to_bootstrap_request(const BootstrapRequest& request, bool has_certificate,
+                                           std::string members);
   std::string respond_to_join_request(std::uint64_t nonce);
   [[nodiscard]] bool knows_members() const;
   void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
@@ -227,7 +246,9 @@ class RAFT_EXPORT Participant {
   ClusterConfig config_;
   MemberList list_;
   Bootstrappers bootstrappers_;
-  RunningReplica* replica_ = nullptr;  // set before is_running_
+  std::optional<MemberKey> key_;
+  std::optional<std::string> unstored_secret_;  // of key_, until its file is written
+  RunningReplica* replica_ = nullptr;           // set before is_running_
   MemberDirectory::Inodes opened_;
   std::shared_ptr<void> held_directory_;  // until stop_transport()
   Repairs repairs_;
@@ -247,6 +268,7 @@ class RAFT_EXPORT Participant {
   std::atomic<bool> has_failed_ = false;
   std::atomic<bool> removed_ = false;              // reported by a peer
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
+  Callers callers_;
   std::atomic<bool> is_running_ = false;
   std::atomic<bool> has_copy_caught_up_ = false;
   mutable std::mutex mutex_;                     // guards the following members

@@ -77,7 +77,7 @@ bool can_end_with(Stage stage, Finding finding) {
     case Finding::kHasRun:
       return stage == kJoining;
     case Finding::kMustRestart:
-      return stage == kRestoring || stage == kRunning || stage == kRepairing;
+      return stage == kRestoring || stage == kBootstrapping || stage == kRunning || stage == kRepairing;
     case Finding::kTooFewPeers:
       return stage == kRepairing;
     case Finding::kError:

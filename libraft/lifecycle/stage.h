@@ -41,7 +41,7 @@ enum class Finding : std::uint8_t {
   kNotYet,       ///< the stage goes on
   kNeverRan,     ///< the cluster exists, and lists this member as one that has yet to start
   kHasRun,       ///< the cluster knows that this member has run, although its directory is empty
-  kMustRestart,  ///< it is recorded in the directory that the next start sets data aside
+  kMustRestart,  ///< it is recorded in the directory that the next start sets data aside, or joins a cluster
   kTooFewPeers,  ///< too few members have responded to allow a repair
   kDamage,       ///< an error whose cause is a damaged file
   kError,        ///< any other error

@@ -27,6 +27,13 @@ void MemberTable::publish(NodeId id, const std::string& name, const std::vector<
   changed_.insert(id);
 }
 
+void MemberTable::publish_key(NodeId id, const std::string& key) {
+  MemberInfo* const member = find_mutable(id);
+  if (member == nullptr) return;
+  member->key = key;
+  changed_.insert(id);
+}
+
 std::expected<MemberInfo, TableError> MemberTable::add(MemberInfo member, const AddRules& rules) {
   RETURN_IF_ERROR(may_add(member, rules));
   if (member.replaces) prepare_replacement(member);

@@ -51,6 +51,8 @@ class RAFT_EXPORT MemberTable {
 
   /// Sets the name and the client URLs of a member. Has no effect if it is not a member, or no longer one.
   void publish(NodeId id, const std::string& name, const std::vector<std::string>& client_urls);
+  /// The same for its public key.
+  void publish_key(NodeId id, const std::string& key);
   /// These return the member as it is after the change, or for remove() as it was before.
   /// `is_announced`: the member itself reports the new URLs, which another one may still have.
   std::expected<MemberInfo, TableError> add(MemberInfo member, const AddRules& rules);

@@ -8,8 +8,9 @@ kvd_module(raft_net HEADERS asio
     handshake.cc
     options.cc
     outgoing_connection.cc
+    member_key.cc
     member_list.cc
     peer.cc
     peer_listener.cc
     sender.cc
-  LINKS raft_core raft_socket Boost::headers)
+  LINKS raft_core raft_socket Boost::headers OpenSSL::Crypto)

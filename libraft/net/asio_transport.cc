@@ -65,6 +65,7 @@ class AsioTransport::Impl {
     std::shared_ptr<Peer> for_snapshots;
   };
 
+  void begin();
   void run();
   void on_peer_connected(NodeId peer);
   bool is_member_certificate(const Stream& stream) const;
@@ -98,7 +99,7 @@ Result<void> AsioTransport::start_without_thread(ReceiveHandler receive, Disconn
   if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
   impl_->context.receive = std::move(receive);
   impl_->context.disconnected = disconnected ? std::move(disconnected) : [](NodeId) {};
-  if (!std::exchange(impl_->listens, true)) asio::post(impl_->io, [this] { impl_->listener.start(); });
+  if (!std::exchange(impl_->listens, true)) asio::post(impl_->io, [this] { impl_->begin(); });
   return {};
 }
 
@@ -108,6 +109,18 @@ Result<void> AsioTransport::start(ReceiveHandler receive, DisconnectHandler disc
   if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
   ASSIGN_OR_RETURN(impl_->thread, start_thread("raft-net", [this] { impl_->run(); }));
   return {};
+}
+
+void AsioTransport::Impl::begin() {
+  context.is_started = true;
+  listener.start();
+  std::unique_lock lock(mutex);
+  const std::map<NodeId, PeerConnections> all = peers;
+  lock.unlock();
+  for (const auto& [id, connections] : all) {
+    connections.for_messages->start();
+    if (connections.for_snapshots) connections.for_snapshots->start();
+  }
 }
 
 void AsioTransport::Impl::run() {

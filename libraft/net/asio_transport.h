@@ -38,8 +38,8 @@ class RAFT_EXPORT PeerTransport : public Transport, public Waiter {
 /// methods may be called by any thread.
 class RAFT_EXPORT AsioTransport final : public PeerTransport {
  public:
-  /// Creates a transport and binds the listening sockets. Connections are not accepted before start(), and
-  /// not opened before there is an I/O thread. Errors: kInvalidArgument (options or certificates);
+  /// Creates a transport and binds the listening sockets. Connections are neither accepted nor opened
+  /// before start(). Errors: kInvalidArgument (options or certificates);
   /// kUnavailable (an address that cannot be resolved or is in use; the error names it).
   static Result<std::unique_ptr<AsioTransport>> create(AsioTransportOptions options);
   class Impl;

@@ -14,6 +14,11 @@ std::shared_ptr<PeerCounters> TransportStats::for_peer(NodeId peer) {
   return peers_[peer] = std::make_shared<PeerCounters>(peer);
 }
 
+void TransportStats::count_refusal(NodeId peer) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = peers_.find(peer); found != peers_.end()) found->second->refusals += 1;
+}
+
 TransportCounters TransportStats::read() const {
   TransportCounters counters{*this, {}};
   std::lock_guard lock(mutex_);

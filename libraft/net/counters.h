@@ -80,6 +80,8 @@ class RAFT_EXPORT TransportStats : public TransportTotals {
   /// Returns the counters of `peer`, which are created by the first call. Connections can claim any ID, so
   /// the number of peers is limited. All further peers share one set of counters.
   std::shared_ptr<PeerCounters> for_peer(NodeId peer);
+  /// Counts a refusal, but creates no counters for an ID that anybody may have made up.
+  void count_refusal(NodeId peer);
   [[nodiscard]] TransportCounters read() const;
 
  private:

@@ -103,7 +103,7 @@ Result<std::optional<Frame>> FrameReader::next() {
   const auto type = static_cast<FrameType>(header.u8());
   const bool reserved_is_zero = (header.u8() | header.u8() | header.u8()) == 0;
   const std::uint32_t length = header.u32();
-  if (type < FrameType::kHello || type > FrameType::kProgress)
+  if (type < FrameType::kHello || type > FrameType::kAdmitted)
     return fail(ErrorCode::kCorruption, "frame", "unknown type " + std::to_string(static_cast<int>(type)));
   if (!reserved_is_zero) return fail(ErrorCode::kCorruption, "frame", "reserved bytes are not zero");
   if (length > body_bytes_max_) {

@@ -26,6 +26,8 @@ enum class FrameType : std::uint8_t {
   kPing = 6,               ///< asks whether the connection reaches the peer
   kPong = 7,               ///< the response
   kProgress = 8,           ///< data is arriving, although no ping is
+  kProof = 9,              ///< the caller's signature; follows the hellos if both have a key
+  kAdmitted = 10,          ///< the response, unless that is a refusal
 };
 
 inline constexpr std::size_t kFrameHeaderBytes = 20;

@@ -1,5 +1,7 @@
 #include "libraft/net/handshake.h"
 
+#include <utility>
+
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
@@ -12,6 +14,30 @@ namespace {
 constexpr std::uint8_t kLeaderFlag = 1;
 constexpr std::size_t kReasonBytesMax = 512;
 static_assert(kReasonBytesMax + 8 < kHandshakeBodyBytesMax);
+constexpr std::size_t kHelloUrlsBytesMax = 640;
+static_assert(kHelloUrlsBytesMax + 256 < kHandshakeBodyBytesMax);
+
+std::string signed_part(HandshakeSide side, const Hello& request, const Hello& response) {
+  std::string text = "kvd peer handshake";
+  ByteWriter to(text);
+  to.u8(static_cast<std::uint8_t>(side));
+  to.u64(request.cluster_id);
+  to.u8(static_cast<std::uint8_t>(request.kind));
+  for (const Hello* const hello : {&request, &response}) {
+    to.u64(hello->sender.value());
+    to.bytes(hello->key);
+    to.bytes(hello->challenge);
+  }
+  return text;
+}
+
+/// If the fields are incomplete, the hello offers no proof.
+void read_urls_and_proof(ByteReader& from, Hello& hello) {
+  Hello read = hello;
+  for (std::string* const field : {&read.urls, &read.key, &read.challenge, &read.signature})
+    *field = from.bytes();
+  if (from.ok()) hello = std::move(read);
+}
 
 std::string versions(std::uint32_t oldest, std::uint32_t newest) {
   return std::to_string(oldest) + " to " + std::to_string(newest);
@@ -27,11 +53,16 @@ std::string hello_frame(const Hello& hello) {
   to.u64(hello.cluster_id);
   to.u64(hello.sender.value());
   to.u64(hello.receiver.value());
-  if (hello.kind != ConnectionKind::kMessages || hello.process != 0)
-    to.u8(static_cast<std::uint8_t>(hello.kind));
-  if (hello.process != 0) {
+  const bool has_last_fields = !hello.urls.empty() || !hello.key.empty();
+  const bool has_process = hello.process != 0 || has_last_fields;
+  if (hello.kind != ConnectionKind::kMessages || has_process) to.u8(static_cast<std::uint8_t>(hello.kind));
+  if (has_process) {
     to.u64(hello.process);
     to.u8(hello.is_leader ? kLeaderFlag : std::uint8_t{0});
+  }
+  if (has_last_fields) {
+    to.bytes(hello.urls.size() <= kHelloUrlsBytesMax ? hello.urls : "");
+    for (const std::string* const field : {&hello.key, &hello.challenge, &hello.signature}) to.bytes(*field);
   }
   return make_frame(FrameType::kHello, body);
 }
@@ -61,6 +92,7 @@ Result<Hello> decode_hello(std::string_view body) {
   if (from.rest().size() <= sizeof(hello.process)) return hello;
   hello.process = from.u64();
   hello.is_leader = (from.u8() & kLeaderFlag) != 0;
+  read_urls_and_proof(from, hello);
   return hello;
 }
 
@@ -108,6 +140,25 @@ std::optional<Refusal> check_hello(const Hello& hello, const ExpectedHello& expe
                                              describe(hello.sender) + " responded"};
   }
   return std::nullopt;
+}
+
+Hello with_challenge(Hello hello, const std::optional<MemberKey>& key) {
+  if (!key) return hello;
+  hello.key = key->public_key();
+  hello.challenge = draw_challenge();
+  return hello;
+}
+
+std::string sign_handshake(const MemberKey& key, HandshakeSide side, const Hello& request,
+                           const Hello& response) {
+  return key.sign(signed_part(side, request, response));
+}
+
+bool verify_handshake(std::string_view signature, HandshakeSide side, const Hello& request,
+                      const Hello& response) {
+  const Hello& signer = side == HandshakeSide::kCaller ? request : response;
+  return request.offers_proof() && response.offers_proof() &&
+         is_signed_by(signer.key, signed_part(side, request, response), signature);
 }
 
 }  // namespace raft

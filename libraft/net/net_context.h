@@ -95,6 +95,17 @@ struct NetContext : AsioTransportOptions {
   std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
   Counter partial_reads = 0;  ///< see Transport
   ReportedStalls reported_stalls = {};
+  /// No connection is opened before, because the callbacks may need what the owner is still setting up. I/O
+  /// thread only.
+  bool is_started = false;
+
+  /// Whether TLS has verified the other end of a connection as a peer.
+  [[nodiscard]] bool has_verified(const Stream& stream) const {
+    return stream.has_tls() && verifies_peers(tls);
+  }
+  [[nodiscard]] std::optional<Refusal> refusal_of(const PeerProof& peer) const {
+    return check_peer ? check_peer(peer) : std::nullopt;
+  }
 
   /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
   /// of them fit into the other half.

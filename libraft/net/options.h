@@ -14,6 +14,7 @@
 #include "libraft/base/log_sink.h"
 #include "libraft/base/url.h"
 #include "libraft/core/types.h"
+#include "libraft/net/handshake.h"
 #include "libraft/socket/endpoint.h"
 #include "libraft/socket/tls_options.h"
 
@@ -66,6 +67,11 @@ struct RAFT_EXPORT TransportLimits {
   [[nodiscard]] std::vector<std::string> validate() const;
 };
 
+/// Whether a connection with these options only succeeds if the other end has the certificate of a peer.
+inline bool verifies_peers(const std::optional<TlsOptions>& tls) {
+  return tls && tls->client_cert_auth && !tls->skip_verification;
+}
+
 struct AsioTransportOptions {
   NodeId self;
   std::uint64_t cluster_id = 0;    ///< 0: none yet; connections of members are refused
@@ -106,6 +112,15 @@ struct AsioTransportOptions {
   std::map<NodeId, std::vector<Url>> peer_urls = {};
   /// At which the others reach this member. If there are any, it checks that its certificate is valid there.
   std::vector<Url> advertised_urls = {};
+  /// With which this member proves who it is, to peers that have a key too.
+  std::optional<MemberKey> key = {};
+  /// Returns why a peer must be refused, if it must. Called on the I/O thread after each handshake, and again
+  /// about as often as a connection is pinged. Null: all are admitted.
+  std::function<std::optional<Refusal>(const PeerProof&)> check_peer = {};
+  /// If not null, it is called in place of `member_list` for a node whose certificate was verified.
+  std::function<std::string(std::string_view request)> member_list_with_certificate = {};
+  /// Called before on_other_cluster with the peer URLs of that member, if it has sent any.
+  std::function<void(std::uint64_t cluster, const std::vector<Url>& urls)> on_other_urls = {};
 };
 
 }  // namespace raft

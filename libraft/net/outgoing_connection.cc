@@ -66,7 +66,15 @@ void OutgoingConnection::on_timer() {
   if (!connected_) return connect_next("no response");
   if (!established_)
     return close_with_error("no response within " + describe(context_.limits.connect_timeout));
-  check_connection();
+  if (!close_if_refused()) check_connection();
+}
+
+bool OutgoingConnection::close_if_refused() {
+  const auto refusal = context_.refusal_of(peer_);
+  if (!refusal) return false;
+  stats_->refusals += 1;
+  close_with_error("rejected: " + refusal->reason);
+  return true;
 }
 
 std::chrono::milliseconds OutgoingConnection::check_interval() const {
@@ -141,12 +149,16 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
 void OutgoingConnection::on_tls_handshake(const error_code& error) {
   if (closed_) return;
   if (error) return close_with_error(stream_.describe_handshake_error(error));
-  output_ = hello_frame({.cluster_id = context_.cluster_id,
-                         .sender = context_.self,
-                         .receiver = target_.peer,
-                         .kind = target_.kind,
-                         .process = context_.process,
-                         .is_leader = context_.is_leader && context_.is_leader()});
+  peer_.has_certificate = context_.has_verified(stream_);
+  request_ = with_challenge({.cluster_id = context_.cluster_id,
+                             .sender = context_.self,
+                             .receiver = target_.peer,
+                             .kind = target_.kind,
+                             .process = context_.process,
+                             .is_leader = context_.is_leader && context_.is_leader(),
+                             .urls = comma_list(texts(context_.advertised_urls))},
+                            context_.key);
+  output_ = hello_frame(request_);
   hello_sent_ = Clock::now();
   write_more();
   read();
@@ -182,7 +194,7 @@ void OutgoingConnection::on_writable(error_code error) {
   if (ping_waits_) ping();
   if (is_writing()) return;
   if (established_) return events_.written();
-  if (hello_received_) establish();
+  if (is_admitted_) establish();
 }
 
 void OutgoingConnection::read() {
@@ -208,6 +220,7 @@ void OutgoingConnection::on_readable(error_code error) {
 void OutgoingConnection::on_frame(const Frame& frame) {
   if (frame.type == FrameType::kRefusal) return on_refusal(frame.body);
   if (frame.type == FrameType::kHello && !hello_received_) return on_hello(frame.body);
+  if (frame.type == FrameType::kAdmitted && hello_received_ && !is_admitted_) return on_admitted();
   stalled_ = {};
   if (frame.type == FrameType::kPong && target_.kind == ConnectionKind::kMessages) stats_->pongs += 1;
   if (!liveness_ || (frame.type != FrameType::kPong && frame.type != FrameType::kProgress))
@@ -225,10 +238,26 @@ void OutgoingConnection::on_hello(std::string_view body) {
     stats_->refusals += 1;
     return close_with_error("rejected: " + refusal->reason);
   }
+  const bool has_proofs = request_.offers_proof() && hello->offers_proof();
+  if (has_proofs && !verify_handshake(hello->signature, HandshakeSide::kResponder, request_, *hello))
+    return close_with_error("the signature in its handshake is invalid");
+  if (has_proofs) peer_.key = hello->key;
+  if (close_if_refused()) return;
   if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
   if (stats_->is_other_process(hello->process))
     return close_with_error("a second process responds as this member");
   hello_received_ = true;
+  if (!has_proofs) return on_admitted();
+  const bool was_writing = is_writing();
+  if (!was_writing) output_written_ = 0;
+  output_ +=
+      make_frame(FrameType::kProof, sign_handshake(*context_.key, HandshakeSide::kCaller, request_, *hello));
+  hello_sent_ = Clock::now();
+  if (!was_writing) write_more();
+}
+
+void OutgoingConnection::on_admitted() {
+  is_admitted_ = true;
   if (!is_writing()) establish();
 }
 
@@ -248,9 +277,9 @@ void OutgoingConnection::establish() {
 void OutgoingConnection::on_refusal(std::string_view body) {
   stats_->refusals += 1;
   auto refusal = decode_refusal(body);
-  if (refusal && refusal->code == RefusalCode::kRemoved && context_.on_removed) {
+  // A stranger at the address of a peer must not be able to stop this member.
+  if (refusal && refusal->code == RefusalCode::kRemoved && context_.on_removed && !context_.refusal_of(peer_))
     context_.on_removed(refusal->reason);
-  }
   close_with_error(refusal ? "rejected by the peer: " + refusal->reason : refusal.error().text());
 }
 

@@ -146,6 +146,8 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   void on_frame(const Frame& frame);
   void on_hello(std::string_view body);
   void on_refusal(std::string_view body);
+  void on_admitted();
+  [[nodiscard]] bool close_if_refused();
   void establish();
   void close_with_error(const std::string& reason);
 
@@ -164,7 +166,10 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   FrameReader reader_{kHandshakeBodyBytesMax};
   std::string output_;  // empty unless it is being written
   std::size_t output_written_ = 0;
+  Hello request_;
+  PeerProof peer_{.member = target_.peer, .is_at_address = true};
   bool hello_received_ = false;  // a valid hello of the peer was received
+  bool is_admitted_ = false;     // the peer has accepted this member
   bool established_ = false;
   std::chrono::milliseconds stalled_{};  // time in which a write was in progress, and nothing moved
   std::optional<Liveness> liveness_;     // once the connection is established

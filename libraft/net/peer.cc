@@ -75,6 +75,7 @@ void Peer::after(Clock::duration delay, std::function<void()> then) {
 }
 
 void Peer::connect() {
+  if (!context_.is_started) return;
   attempting_ = true;
   dialled_ = urls_[attempts_ % urls_.size()];
   ++timers_;

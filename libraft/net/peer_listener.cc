@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/codec.h"
@@ -99,6 +100,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (error) return close_and_report();  // the member that opened the connection logs the reason
     // It has connected while the member was down, which is back now.
     if (stats_ && stats_->is_other_process(process_)) return close_and_report();
+    if (peer_ && close_if_refused()) return;
     has_read_ = true;
     if (stats_) stats_->bytes_received += count;
     reader_.commit(count);
@@ -107,6 +109,16 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (kind_ == ConnectionKind::kEntries && reader_.has_partial_frame()) context_.partial_reads += 1;
     respond();
     read();
+  }
+
+  /// The rules can change while a connection lasts, for example when logins are enabled.
+  bool close_if_refused() {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - checked_at_ < context_.ping_interval()) return false;
+    checked_at_ = now;
+    const auto refusal = context_.refusal_of(proof_);
+    if (refusal) close_with_error(refusal->reason);
+    return refusal.has_value();
   }
 
   void on_frames() {
@@ -123,7 +135,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   }
 
   void on_frame(const Frame& frame) {
-    if (!peer_) return on_hello(frame);
+    if (!peer_) return hellos_ ? on_proof(frame) : on_hello(frame);
     if (frame.type == FrameType::kMessages) return on_messages(frame.body);
     if (frame.type == FrameType::kPing) return on_ping(frame.body);
     close_with_error("unexpected type of frame");
@@ -136,24 +148,52 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (!hello) return close_with_error(hello.error().text());
     const ExpectedHello expected{.cluster_id = context_.cluster_id, .self = context_.self};
     if (const auto refusal = check_hello(*hello, expected)) return refuse(*hello, *refusal);
-    if (context_.is_removed && context_.is_removed(hello->sender)) {
-      return refuse(*hello, {RefusalCode::kRemoved,
-                             "member " + describe(hello->sender) + " was removed from the cluster"});
+    Hello response{.cluster_id = context_.cluster_id,
+                   .sender = context_.self,
+                   .receiver = hello->sender,
+                   .process = context_.process};
+    if (hello->offers_proof()) response = with_challenge(std::move(response), context_.key);
+    if (!response.offers_proof()) return accept_or_refuse(*hello, hello_frame(response));
+    response.signature = sign_handshake(*context_.key, HandshakeSide::kResponder, *hello, response);
+    write(hello_frame(response));
+    hellos_.emplace(std::move(*hello), std::move(response));
+  }
+
+  void on_proof(const Frame& frame) {
+    const auto& [request, response] = *hellos_;
+    if (frame.type != FrameType::kProof ||
+        !verify_handshake(frame.body, HandshakeSide::kCaller, request, response))
+      return close_with_error("the signature in its handshake is invalid");
+    proof_.key = request.key;
+    accept_or_refuse(request, make_frame(FrameType::kAdmitted));
+  }
+
+  /// Ends the handshake with a refusal, or with the frame `acceptance`.
+  void accept_or_refuse(const Hello& hello, std::string acceptance) {
+    if (context_.is_removed && context_.is_removed(hello.sender)) {
+      return refuse(hello, {RefusalCode::kRemoved,
+                            "member " + describe(hello.sender) + " was removed from the cluster"});
     }
     if (!context_.is_member_certificate(*stream_))
-      return refuse(*hello, {RefusalCode::kSender, describe_foreign_certificate()});
-    if (context_.stats.for_peer(hello->sender)->is_other_process(hello->process))
-      return refuse_second_process(*hello);
-    peer_ = hello->sender;
-    process_ = hello->process;
-    kind_ = hello->kind;
+      return refuse(hello, {RefusalCode::kSender, describe_foreign_certificate()});
+    proof_.member = hello.sender;
+    proof_.has_certificate = context_.has_verified(*stream_);
+    if (const auto refusal = context_.refusal_of(proof_)) {
+      if (refusal->code != RefusalCode::kAddress) return refuse(hello, *refusal);
+      // This is how a new member begins. It calls again as soon as this one has called it.
+      context_.on_peer_connected(hello.sender);
+      closing_after_write_ = true;
+      return write(refusal_frame(*refusal));
+    }
+    if (context_.stats.for_peer(hello.sender)->is_other_process(hello.process))
+      return refuse_second_process(hello);
+    peer_ = hello.sender;
+    process_ = hello.process;
+    kind_ = hello.kind;
     stats_ = context_.stats.for_peer(*peer_);
     reader_.set_body_bytes_max(kFrameBodyBytesMax);
     start_timer(context_.limits.stall_timeout);
-    write(hello_frame({.cluster_id = context_.cluster_id,
-                       .sender = context_.self,
-                       .receiver = *peer_,
-                       .process = context_.process}));
+    write(std::move(acceptance));
     listener_->on_accepted(*this);
   }
 
@@ -164,7 +204,10 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
 
   void on_member_list_request(std::string_view request) {
     if (!context_.is_member_certificate(*stream_)) return close_with_error(describe_foreign_certificate());
-    const std::string response = context_.member_list ? context_.member_list(request) : "";
+    const auto& answer = context_.member_list_with_certificate && context_.has_verified(*stream_)
+                             ? context_.member_list_with_certificate
+                             : context_.member_list;
+    const std::string response = answer ? answer(request) : "";
     if (response.empty()) return close_with_error("it requested the list of members, which is not available");
     closing_after_write_ = true;
     write(make_frame(FrameType::kMemberList, response));
@@ -224,7 +267,11 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     closing_after_write_ = true;
     context_.stats.handshakes_refused += 1;
     // Members of other clusters can have any ID, so they are not counted for a peer.
-    if (hello.cluster_id == context_.cluster_id) context_.stats.for_peer(hello.sender)->refusals += 1;
+    if (hello.cluster_id == context_.cluster_id) context_.stats.count_refusal(hello.sender);
+    if (refusal.code == RefusalCode::kCluster && context_.on_other_urls) {
+      if (const auto urls = parse_urls(hello.urls); urls && !urls->empty())
+        context_.on_other_urls(hello.cluster_id, *urls);
+    }
     if (refusal.code == RefusalCode::kCluster && context_.on_other_cluster)
       context_.on_other_cluster(hello.cluster_id, hello.receiver);
     if (refusal.code == RefusalCode::kCluster && hello.is_leader && context_.on_other_leader)
@@ -238,6 +285,11 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   }
 
   void write(std::string frame) {
+    if (!output_.empty()) {
+      RAFT_CHECK(next_output_.empty());
+      next_output_ = std::move(frame);
+      return;
+    }
     output_ = std::move(frame);
     stream_->async_write(output_,
                          [self = shared_from_this()](const error_code& error) { self->on_written(error); });
@@ -247,6 +299,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     if (listener_ == nullptr) return;
     if (error) return close_and_report();
     output_.clear();
+    if (!next_output_.empty()) return write(std::exchange(next_output_, {}));
     if (closing_after_write_) return close_and_report();
     if (pong_due_) respond();
   }
@@ -273,6 +326,9 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   std::unique_ptr<Stream> stream_;
   boost::asio::steady_timer timer_;
   FrameReader reader_{kHandshakeBodyBytesMax};
+  std::optional<std::pair<Hello, Hello>> hellos_;  // the request and the response, if a proof follows them
+  PeerProof proof_;
+  std::chrono::steady_clock::time_point checked_at_;  // by close_if_refused()
   std::optional<NodeId> peer_;
   std::uint64_t process_ = 0;  // see Hello
   ConnectionKind kind_ = ConnectionKind::kMessages;
@@ -280,6 +336,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
       stats_;  // shared with the peer's other connections; null before the handshake
   std::vector<Message> received_;
   std::string output_;                // empty unless it is being written
+  std::string next_output_;           // the end of the handshake, if the hello is still being written
   bool closing_after_write_ = false;  // close the connection after the current write
   bool pong_due_ = false;
   std::optional<std::chrono::milliseconds> progress_interval_;  // as the last ping has asked for

@@ -15,6 +15,7 @@ add_dependencies(release_tests node_program)
 kvd_python_test(node_directories SCRIPT node_directories_test.py LABELS release)
 
 kvd_release_test(rollback ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/rollback_test.py)
+kvd_release_test(member_keys_upgrade ${KVD_PYTHON} ${CMAKE_SOURCE_DIR}/tests/server/member_keys_test.py Upgrade)
 
 kvd_python_test(command_lines_of_etcd SCRIPT command_lines/compare.py NEEDS twin LABELS release ARGUMENTS --jobs 2 --seeds 150)
 kvd_python_test(slips_of_etcd SCRIPT command_lines/compare.py NEEDS twin LABELS release ARGUMENTS --jobs 2 --slips)

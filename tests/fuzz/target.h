@@ -36,6 +36,7 @@ extern const Target kKubernetesValues;
 extern const Target kKvctlInput;
 extern const Target kLogRecords;
 extern const Target kPeerFrames;
+extern const Target kPeerHandshakes;
 extern const Target kSnapshots;
 extern const Target kSrvResponses;
 extern const Target kStateCopies;

@@ -9,8 +9,9 @@ std::span<const Target* const> targets() {
       &kApiRequests,        &kArchives,      &kBackupSettings, &kCommands,    &kCompressedValues,
       &kConfigurationFiles, &kDatabaseFiles, &kDatabaseRows,   &kEnvFiles,    &kEtcdLogs,
       &kFoundingMessages,   &kGrpcMessages,  &kHttp1Requests,  &kHttp2Frames, &kJsonRequests,
-      &kKubernetesValues,   &kKvctlInput,    &kLogRecords,     &kPeerFrames,  &kSnapshots,
-      &kSrvResponses,       &kStateCopies,   &kTypedText,      &kUrls,        &kWebSocketFrames};
+      &kKubernetesValues,   &kKvctlInput,    &kLogRecords,     &kPeerFrames,  &kPeerHandshakes,
+      &kSnapshots,          &kSrvResponses,  &kStateCopies,    &kTypedText,   &kUrls,
+      &kWebSocketFrames};
   return kAll;
 }
 

@@ -136,26 +136,48 @@ class LostData(unittest.TestCase):
             first, *others = cluster.servers
             first.ip_address = "127.0.0.2"  # for which it waits for former peers
             grow(cluster, kvctl)
-            lose_disk(first)
-            self.assert_refused(first, CONFIG, "expect one of theirs at this address")
-            self.assertEqual(identity(first), {})
-            kill(*others)
-            serve(first)
-            start(*others)
-            self.assertEqual(first.wait_exit(), CONFIG)
-            kill(*others)
-            self.assert_refused(first, CONFIG, "former-cluster")
-            lose_disk(first)
-            first.initial_cluster = others[-1].initial_cluster
-            serve(*cluster.servers)
-            wait_for_voters(kvctl, 3)
-            self.assertEqual(kvctl("get", "k", endpoints=first.endpoint), "k\nv\n")
+            for is_called_late in (False, True):
+                if is_called_late:
+                    kill(*others)
+                lose_disk(first)
+                serve(first)
+                if is_called_late:
+                    start(*others)
+                first.wait_for_log("event=former-cluster-found")
+                first.wait_for_log("event=member-replaced")
+                first.wait_healthy()
+                wait_for_voters(kvctl, 3)
+                self.assertEqual(kvctl("get", "k", endpoints=first.endpoint), "k\nv\n")
             before = identity(others[0])
             lose_disk(others[0])
             serve(others[0])
             wait_for_voters(kvctl, 3)
             self.assertNotEqual(identity(others[0]), before)
             self.assertEqual(kvctl("get", "k", endpoints=others[0].endpoint), "k\nv\n")
+
+    def test_a_first_member_that_has_acknowledged_a_write_stops_when_its_former_peers_call(self):
+        for write in (("put", "stray", "write"), ("user", "add", "stray:password"), ("lease", "grant", "600")):
+            with self.subTest(write), prepared_cluster(3) as (cluster, kvctl):
+                first, *others = cluster.servers
+                grow(cluster, kvctl)
+                kill(*others)
+                lose_disk(first)
+                serve(first)
+                kvctl(*write, endpoints=first.endpoint)
+                start(*others)
+                self.assertEqual(first.wait_exit(), CONFIG)
+                kill(*others)
+                self.assert_refused(first, CONFIG, "former-cluster")
+
+    def test_a_first_member_does_not_join_by_itself_if_lost_members_are_not_replaced(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            first = cluster.servers[0]
+            first.ip_address = "127.0.0.2"
+            grow(cluster, kvctl)
+            lose_disk(first)
+            first.flags += ("--replace-lost-members=false",)
+            self.assert_refused(first, CONFIG, "expect one of theirs at this address")
+            self.assertEqual(identity(first), {})
 
     def test_writes_to_a_member_that_has_founded_an_empty_cluster_can_be_saved(self):
         """As in ONE DISK LOST in kvd-recovery(7)."""

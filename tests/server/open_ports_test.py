@@ -86,18 +86,18 @@ class WithMembers(unittest.TestCase):
         metrics = (f"--listen-metrics-urls=http://{server.endpoint}",)
         certificates, verified = self.files.flags(), (*peers(f"https://{ADDRESS}"), *self.files.flags("peer-"))
         return [
-            ((), False, True),
-            (peers("http://0.0.0.0"), False, True),
-            (peers("http://[::]"), False, True),
+            ((), False, False),
+            (peers("http://0.0.0.0"), False, False),
+            (peers("http://[::]"), False, False),
             (peers("http://127.0.0.1"), False, False),
             (peers("http://localhost"), False, False),
             (verified, False, False),
-            (verified[:3], False, True),
-            ((*verified[:1], "--peer-auto-tls"), False, True),
-            ((*verified, f"--listen-peer-urls=https://{ADDRESS}:3,http://{ADDRESS}:4"), False, True),
-            (self.files.flags("peer-"), False, True),  # the first step of a change to https
-            ((*clients(secure), *certificates), True, True),
-            ((*clients(secure), *certificates[:3]), True, True),
+            (verified[:3], False, False),
+            ((*verified[:1], "--peer-auto-tls"), False, False),
+            ((*verified, f"--listen-peer-urls=https://{ADDRESS}:3,http://{ADDRESS}:4"), False, False),
+            (self.files.flags("peer-"), False, False),  # the first step of a change to https
+            ((*clients(secure), *certificates), False, False),
+            ((*clients(secure), *certificates[:3]), False, False),
             ((*clients(secure, local), *certificates, *verified, *metrics), False, False),  # as kubeadm and Kubespray have it
             ((*clients(secure, plain), *certificates, *verified), True, False),
             ((*clients(secure), f"--listen-client-http-urls={plain}", *certificates, *verified), True, False),
@@ -110,18 +110,17 @@ class WithMembers(unittest.TestCase):
 
 
 class Ports(WithMembers):
-    def test_a_login_needs_the_option_from_any_source(self):
-        server = self.member("a", TRUST).start().wait_healthy()
-        self.require_login(server)
-        server.flags = ()
-        wait_until(lambda: self.check(server).returncode == CONFIG, "the check reads the data of the running member")
-        self.assertIn(f"\n  kvctl cert create --initial-cluster a=https://{ADDRESS}:{server.peer_port}\n", self.check(server).stderr)
-        (self.directory / "kvd.conf").write_text("trusted-network = true\n")
-        self.assertEqual(self.check(server, f"--config-file={self.directory}/kvd.conf").returncode, 0)
-        server.kill()
-        self.assert_start_is_refused(server)
-        server.environment = {"KVD_TRUSTED_NETWORK": "true"}
-        self.succeeds(server.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
+    def test_only_the_ports_for_clients_can_prevent_a_start(self):
+        server = self.member().start().wait_healthy()
+        for has_login in (False, True):
+            if has_login:
+                self.require_login(server)
+                server.terminate()
+            for flags, *verdicts in self.settings(server):
+                with self.subTest(flags=flags, has_login=has_login):
+                    done = self.check(server, *flags)
+                    self.assertEqual((done.returncode, ADVICE in done.stderr), (CONFIG, True) if verdicts[has_login] else (0, False), done.stderr)
+                    self.assertEqual(self.check(server, *flags, KVD_TRUSTED_NETWORK="true").returncode, 0)
 
     def test_a_single_server_with_the_packaged_settings_can_require_a_login(self):
         server = Server("kvd", "default", self.directory, 2379, 2380)
@@ -131,28 +130,6 @@ class Ports(WithMembers):
         self.require_login(server.start().wait_healthy())
         server.terminate()
         self.succeeds(server.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
-
-    def test_authentication_is_not_enabled_while_any_member_is_open(self):
-        a, b, c = self.cluster((TRUST,), (TRUST,), ())
-        self.succeeds(a, "user", "add", "root:secret")
-        for server in (a, c):
-            wait_until(lambda one=server: one.http("/metrics", 30)[1].count('etcd_network_active_peers{') == 2, "it knows its peers")
-            refused = self.ctl(server, "auth", "enable")
-            self.assertRegex(refused.stderr, "the peer port of c could read .*\n  kvctl cert create ")
-        self.assertIn("Status: false", self.succeeds(b, "auth", "status"))
-        c.flags += (TRUST,)
-        c.terminate()
-        self.succeeds(c.start().wait_healthy(60), "auth", "enable")
-
-    def test_an_open_member_does_not_join_a_cluster_with_logins(self):
-        a, b = self.member("a", TRUST).start().wait_healthy(), self.member("b", "--initial-cluster-state=existing")
-        self.succeeds(a, "member", "add", "b", "--learner", f"--peer-urls=http://{ADDRESS}:{b.peer_port}")
-        self.require_login(a)
-        b.initial_cluster = f"a=http://{ADDRESS}:{a.peer_port},b=http://{ADDRESS}:{b.peer_port}"
-        self.assert_start_is_refused(b)
-        self.assertFalse(b.log_dir.exists())
-        b.flags += (TRUST,)
-        b.start().wait_for_log("event=serving")
 
     def test_a_new_cluster_does_not_ignore_the_authority_of_its_peers(self):
         server = self.member("a", *self.files.flags("peer-"))
@@ -171,28 +148,14 @@ class Ports(WithMembers):
                    f"--key={self.files.key}", "--timeout=60s", "user", "list")
         self.assertEqual(done.stdout, "root\n", done.stderr)
 
-    def test_etcd_with_logins_and_an_open_port_is_not_moved(self):
+    def test_a_running_etcd_with_logins_and_plain_peers_can_be_moved(self):
         etcd = self.member(kind="etcd").start().wait_healthy()
         self.require_login(etcd)
-        move = [testenv.binary("kvd"), "move", *etcd.command()[1:]]
-        by_pid = [testenv.binary("kvd"), "move", f"--pid={etcd.process.pid}"]
-        self.assertEqual(run(*by_pid).returncode, CONFIG)
-        for stop in (etcd.terminate, etcd.kill):
-            refused = run(*move)
-            self.assertEqual((refused.returncode, ADVICE in refused.stderr), (CONFIG, True), refused.stderr)
-            self.assertEqual([path.name for path in etcd.data_dir.iterdir()], ["member"])
-            stop()
-        self.assertEqual(run(*move, TRUST).returncode, 0)
-        etcd.kind = "kvd"
-        self.assertEqual(self.check(etcd).returncode, CONFIG)
-        etcd.flags += (TRUST,)
-        self.succeeds(etcd.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
-
-    def test_a_move_of_a_process_takes_the_variable_from_its_own_environment(self):
-        etcd = self.member(kind="etcd").start().wait_healthy()
-        self.require_login(etcd)
-        done = run("env", "KVD_TRUSTED_NETWORK=true", testenv.binary("kvd"), "move", f"--pid={etcd.process.pid}")
+        done = run(testenv.binary("kvd"), "move", f"--pid={etcd.process.pid}")
         self.assertEqual(done.returncode, 0, done.stderr)
+        etcd.terminate()
+        etcd.kind = "kvd"
+        self.succeeds(etcd.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
 
 
 class Packages(WithMembers):
@@ -246,11 +209,16 @@ class Packages(WithMembers):
         self.assertEqual((refused.returncode, "KVD_ELECTION_TIMEOUT is 'never'" in refused.stderr), (1, True), refused.stderr)
 
 
-if __name__ == "__main__":
+def enter_namespace() -> None:
+    """Runs the script again in a new network namespace, which has ADDRESS."""
     if INSIDE not in sys.argv:
         unshare = testenv.tool("unshare", "util-linux")
-        os.execv(unshare, [unshare, "--net", sys.executable, "-B", __file__, INSIDE, *sys.argv[1:]])
+        os.execv(unshare, [unshare, "--net", sys.executable, "-B", sys.argv[0], INSIDE, *sys.argv[1:]])
     sys.argv.remove(INSIDE)
     loopback.bring_up()
     subprocess.run([testenv.tool("ip", "iproute2"), "address", "add", f"{ADDRESS}/32", "dev", "lo"], check=True)
+
+
+if __name__ == "__main__":
+    enter_namespace()
     unittest.main()

@@ -305,11 +305,10 @@ const auto kOptions = std::to_array<Option>({
     note("Requests for other hosts get the status 421."),
     supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per CPU core, up to 4"),
     heading("TLS"),
-    note("Certificates and keys are in PEM format. If clients need a login or a certificate, each peer URL "
-         "must be on loopback, or use https with --peer-trusted-ca-file."),
-    supported("trusted-network", kSwitch, &Config::trusted_network,
-              "allow ports that bypass logins and certificates"),
-    note("Everyone who can reach such a port can read and change all data. This also allows http URLs for "
+    note("Certificates and keys are in PEM format."),
+    supported("trusted-network", kSwitch, &Config::trusted_network, "admit peers whose keys are unknown"),
+    note("Everyone who can reach the peer port can then read and change all data. This also allows http URLs "
+         "for "
          "clients beside options that need https."),
     supported("cert-file", kText, client_tls(&Tls::cert_file), "certificate to present to clients"),
     supported("key-file", kText, client_tls(&Tls::key_file), "private key of that certificate"),

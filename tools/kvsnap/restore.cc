@@ -13,6 +13,7 @@
 #include "libkv/directory/link_tree.h"
 #include "libkv/directory/member_files.h"
 #include "libkv/directory/unfinished_restore.h"
+#include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/machine/tables/member_table.h"
@@ -141,11 +142,14 @@ std::int64_t provisional_increase(const ParsedOptions& parsed, std::int64_t revi
 
 kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
                                   std::int64_t revision) {
-  kv::SnapshotRewriter rewriter{.first = kv::kBootstrapEntry,
-                                .configuration = {.index = kv::kBootstrapEntry.index},
-                                .members = {},
-                                .bump = provisional_increase(parsed, revision),
-                                .mark_compacted = parsed.is_on("mark-compacted")};
+  kv::SnapshotRewriter rewriter{
+      .first = kv::kBootstrapEntry,
+      .configuration = {.index = kv::kBootstrapEntry.index},
+      .members = {},
+      .bump = provisional_increase(parsed, revision),
+      .mark_compacted = parsed.is_on("mark-compacted"),
+      // The members of a new cluster check each other's keys from their first start.
+      .command_version = kv::command_version_row(kv::kSupportedVersion).second};
   for (const kv::MemberInfo& member : cluster.members()) {
     rewriter.configuration.members.voters.push_back(member.id);
     rewriter.members.push_back(kv::member_row(member));

@@ -90,7 +90,7 @@ class JsonOperations {
     if (op.member.promote_when_caught_up) json_.key("promote_when_caught_up").boolean(true);
     if (op.member.replaces) json_.key("replaces").string(raft::describe(*op.member.replaces));
   }
-  void operator()(const kv::Is<kv::RemoveMemberOp, kv::PromoteMemberOp> auto& op) {
+  void operator()(const kv::Is<kv::RemoveMemberOp, kv::PromoteMemberOp, kv::PublishKeyOp> auto& op) {
     json_.key("member").string(raft::describe(op.member));
   }
   void operator()(const kv::UpdateMemberOp& op) {

@@ -110,15 +110,16 @@ std::vector<Permission> effective_permissions(const Role& role) {
 }  // namespace
 
 void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthEnableRequest&) {
-  const auto enable = [context, call] {
-    change_auth<etcdserverpb::AuthEnableResponse>(context, call, AuthEnableOp());
-  };
-  if (!context.check_ports() || context.access().auth_enabled()) return enable();
-  context.check_ports()([call, enable](const raft::Result<void>& checked) {
-    if (checked) return call->post_urgent(enable);
-    if (checked.error().code == raft::ErrorCode::kCancelled)
-      return refuse(call, status_of(ServerError::kStopped));
-    refuse(call, {rpc::Code::kFailedPrecondition, "kvd: " + checked.error().text()});
+  with_caller(context, call, [context, call](Caller caller) {
+    const auto answer = on_success(call, [context, call](const Outcome& outcome) {
+      context.logins().close_peer_ports(
+          [context, call, revision = outcome.revision](const std::string& warning) {
+            auto response = response_at<etcdserverpb::AuthEnableResponse>(context, revision);
+            response.set_warning(warning);
+            reply(call, response);
+          });
+    });
+    write_for(context, *call, AuthEnableOp(), answer, {.session = {}, .principal = std::move(caller)});
   });
 }
 

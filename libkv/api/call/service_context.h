@@ -27,7 +27,6 @@ class ServiceContext {
   [[nodiscard]] Metrics* metrics() const { return whole_->metrics; }
   [[nodiscard]] AuditLog* audit() const { return whole_->audit; }
   [[nodiscard]] RequestLog* requests() const { return whole_->requests; }
-  [[nodiscard]] const auto& check_ports() const { return whole_->check_ports; }
   [[nodiscard]] ServerState& state() const { return whole_->server; }
   [[nodiscard]] ServerAccess& access() const { return whole_->server; }
   /// Whether this member is a learner until an operator promotes it.

@@ -138,6 +138,11 @@ struct OperationApplier {
     store_members(state);
     return PublishMemberResult{};
   }
+  Applied operator()(PublishKeyOp& op) const {
+    state.members.change().publish_key(op.member, op.key);
+    store_members(state);
+    return PublishMemberResult{};
+  }
   Applied operator()(AddMemberOp& op) const {
     const bool inherits_urls = *state.command_version >= kInheritedUrlsVersion;
     return members_after(state.members.change().add(op, inherits_urls));

@@ -45,6 +45,9 @@ void fields(auto& f, Is<CompactOp> auto& op) {
 void fields(auto& f, Is<PublishMemberOp> auto& op) {
   f(op.member, op.name, op.client_urls);
 }
+void fields(auto& f, Is<PublishKeyOp> auto& op) {
+  f(op.member, op.key);
+}
 void fields(auto& f, Is<AddMemberOp> auto& op) {
   auto& member = op.member;
   bool replaces = member.replaces.has_value();
@@ -313,7 +316,7 @@ std::optional<CommandHeader> peek_header(std::string_view payload) {
 bool acts_only_on_state(std::string_view payload) {
   constexpr std::array kWithOtherEffects{
       PublishMemberOp::kKind, AddMemberOp::kKind,    RemoveMemberOp::kKind, UpdateMemberOp::kKind,
-      PromoteMemberOp::kKind, RaiseVersionOp::kKind, AlarmOp::kKind};
+      PromoteMemberOp::kKind, RaiseVersionOp::kKind, AlarmOp::kKind,        PublishKeyOp::kKind};
   ByteReader reader(payload);
   Command command;
   const auto kind = read_wrappers(reader, command);

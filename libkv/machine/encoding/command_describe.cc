@@ -67,6 +67,8 @@ struct Describer {
     append_field(out, "name", op.name);
   }
 
+  void operator()(const PublishKeyOp& op) const { append_member(out, "member", op.member); }
+
   void operator()(const AddMemberOp& op) const {
     append_member(out, "member", op.member.id);
     urls(op.member.peer_urls);

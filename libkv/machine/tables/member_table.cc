@@ -20,7 +20,9 @@ constexpr std::uint8_t kPromoteWhenCaughtUp = 1U << 1U;
 constexpr std::uint8_t kReplaces = 1U << 2U;
 constexpr std::uint8_t kRemoved = 1U << 3U;
 constexpr std::uint8_t kAnnounced = 1U << 4U;
-constexpr std::uint8_t kKnownFlags = kLearner | kPromoteWhenCaughtUp | kReplaces | kRemoved | kAnnounced;
+constexpr std::uint8_t kHasKey = 1U << 5U;
+constexpr std::uint8_t kKnownFlags =
+    kLearner | kPromoteWhenCaughtUp | kReplaces | kRemoved | kAnnounced | kHasKey;
 
 Row row_of(const MemberInfo& member, std::uint8_t flags) {
   std::string value;
@@ -28,6 +30,7 @@ Row row_of(const MemberInfo& member, std::uint8_t flags) {
   writer((flags & ~kLearner) == 0 ? kPlainVersion : kRowVersion, flags);
   if ((flags & kReplaces) != 0) writer(*member.replaces);
   writer(member.name, member.peer_urls, member.client_urls);
+  if ((flags & kHasKey) != 0) writer(member.key);
   return close_row(numbered_key(kMemberPrefix, member.id.value()), std::move(value), member.id.value());
 }
 
@@ -62,6 +65,7 @@ Row member_row(const MemberInfo& member) {
   if (member.promote_when_caught_up) flags |= kPromoteWhenCaughtUp;
   if (member.replaces) flags |= kReplaces;
   if (member.has_announced_urls) flags |= kAnnounced;
+  if (!member.key.empty()) flags |= kHasKey;
   return row_of(member, flags);
 }
 
@@ -86,6 +90,7 @@ raft::Result<DecodedMember> decode_member(std::string_view key, std::string_view
   member.has_announced_urls = (flags & kAnnounced) != 0;
   FieldReader reader(row.fields.rest());
   reader(member.name, member.peer_urls, member.client_urls);
+  if ((flags & kHasKey) != 0) reader(member.key);
   if (!row.fields.ok() || reader.finish() != FieldReader::Fault::kNone) return malformed_row(row.where);
   return decoded;
 }

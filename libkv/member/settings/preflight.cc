@@ -171,17 +171,15 @@ raft::Result<bool> has_stored_login(const DataDirectory& directory, bool moves) 
   return state.enabled;
 }
 
-/// Reads the data only if the result depends on it. If it cannot be read, the member checks again when it has
-/// a state.
+/// Reads the data only if the result depends on it.
 std::optional<StartObstacle> check_access(const Config& config, bool moves) {
   const DataDirectory directory = config.directory();
   const bool is_new =
       !config.joins && directory.state() == DataDirectory::State::kEmpty && !moves && !directory.is_moving();
-  auto checked = check_ports_protect(config, false, is_new);
-  auto with_login = check_ports_protect(config, true, is_new);
-  if (checked.has_value() != with_login.has_value() && config.environment.disk == nullptr &&
+  const auto checked = check_ports_protect(config, false, is_new);
+  if (!checked && check_ports_protect(config, true, is_new) && config.environment.disk == nullptr &&
       has_stored_login(directory.resolved(), moves).value_or(false))
-    checked = std::move(with_login);
+    return std::nullopt;
   if (checked) return std::nullopt;
   return StartObstacle{ObstacleKind::kWrongContent, checked.error()};
 }

@@ -11,6 +11,7 @@
 
 #include "libkv/member/access.h"
 #include "libkv/member/peer_schemes.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/socket/tls_context.h"
 #include "libraft/socket/uri_pattern.h"
 
@@ -107,7 +108,7 @@ void secure_clients(ConfigReport& report, Config& config) {
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
   const bool any = clients || http || metrics;
   if (config.creates_client_certificate && !any && !config.trusted_network &&
-      !std::ranges::all_of(config.listen_client_urls, is_local_url))
+      !std::ranges::all_of(config.listen_client_urls, raft::is_local_url))
     report.refuse("auto-tls", "needs an https URL in --listen-client-urls");
   config.creates_client_certificate =
       config.creates_client_certificate && use_own_certificate(report, "", config, any, tls);
@@ -160,10 +161,9 @@ void secure_peers(ConfigReport& report, Config& config) {
                 "removes TLS");
   }
   check_tls(report, "peer-", tls, "listen-peer-urls", config.uses_peer_tls);
-  if (const auto open = open_peer_url(config)) {
-    report.warn("anyone who can reach " + open->text() +
-                " can change all data, because this URL of --listen-peer-urls verifies no certificates; "
-                "kvctl cert create makes them");
+  if (const auto open = open_peer_url(config); open && !config.client_tls.client_cert_auth) {
+    report.warn("unless authentication is enabled, anyone who can reach " + open->text() +
+                " can change all data, because this URL of --listen-peer-urls verifies no certificates");
   }
 }
 

@@ -38,6 +38,7 @@ void VersionMonitor::on_status_changed(const raft::CoreStatus& status) {
 /// Reports the version to the other members. On the leader, also raises the version of the cluster if this is
 /// possible and confirmed.
 void VersionMonitor::on_tick(Time now) {
+  if (needed_ != 0) answer_waiting(now);
   const bool report_due =
       report_now_.exchange(false, std::memory_order_relaxed) || now - reported_at_ >= kVersionReportInterval;
   const bool check_due = check_now_.exchange(false, std::memory_order_relaxed) || report_due;
@@ -53,9 +54,39 @@ void VersionMonitor::on_tick(Time now) {
   if (!raise) return due_since_.reset();
   if (!due_since_) due_since_ = now;
   const bool confirmed = message.cluster == kBaseVersion || now - *due_since_ >= kRollbackPeriod;
-  if (!confirmed || !context_.is_leader() || now - proposed_at_ < kVersionReportInterval) return;
+  const bool is_needed = message.cluster < needed_ && needed_ <= raise->version;
+  if (!(is_needed || (confirmed && context_.is_leader())) || now - proposed_at_ < kVersionReportInterval)
+    return;
   proposed_at_ = now;
   context_.propose(*raise, [](const auto&) {});
+}
+
+void VersionMonitor::confirm_early(std::uint32_t version, Time now, std::function<void(bool)> done) {
+  {
+    const std::lock_guard lock(mutex_);
+    waiting_.push_back({.deadline = now + kEarlyConfirmationWait, .done = std::move(done)});
+  }
+  needed_ = version;
+  check_now_.store(true, std::memory_order_relaxed);
+  answer_waiting(now);
+}
+
+void VersionMonitor::fail_requests() {
+  is_stopped_ = true;
+  answer_waiting(Time());
+}
+
+void VersionMonitor::answer_waiting(Time now) {
+  const bool is_confirmed = needed_ != 0 && cluster_() >= needed_;
+  std::vector<Waiting> ended;
+  std::unique_lock lock(mutex_);
+  std::erase_if(waiting_, [&](const Waiting& one) {
+    const bool ends = is_confirmed || is_stopped_ || now >= one.deadline;
+    if (ends) ended.push_back(one);
+    return ends;
+  });
+  lock.unlock();
+  for (const Waiting& one : ended) one.done(is_confirmed);
 }
 
 void VersionMonitor::add_report(Time now, raft::NodeId from, const VersionMessage& message) {
@@ -68,8 +99,9 @@ void VersionMonitor::add_report(Time now, raft::NodeId from, const VersionMessag
 std::uint32_t VersionMonitor::version_of(Time now, raft::NodeId member) const {
   if (member == context_.self()) return supported_version_;
   const auto found = reports_.find(member);
-  return found != reports_.end() && now - found->second.at <= kVersionReportLifetime ? found->second.supported
-                                                                                     : 0;
+  if (found != reports_.end() && now - found->second.at <= kVersionReportLifetime)
+    return found->second.supported;
+  return raft::is_in(late_, member) && cluster_() == kBaseVersion ? supported_version_ : 0;
 }
 
 std::optional<RaiseVersionOp> VersionMonitor::due(Time now, const std::vector<MemberInfo>& members,

@@ -31,6 +31,7 @@ inline constexpr std::chrono::milliseconds kVersionReportLifetime{3500};
 /// The time after which an upgrade is confirmed automatically. During this time all members must support the
 /// new version, as seen by the leader. It begins again when a member restarts.
 inline constexpr std::chrono::hours kRollbackPeriod{24};
+inline constexpr std::chrono::milliseconds kEarlyConfirmationWait{2500};
 
 /// Thread-safe.
 class VersionMonitor final : public MemberComponent {
@@ -38,16 +39,25 @@ class VersionMonitor final : public MemberComponent {
   using Time = Clock::time_point;
 
   /// `supported_version` is the newest version that this program supports. `cluster` returns the version of
-  /// the cluster, as of the last applied entry.
+  /// the cluster, as of the last applied entry. A new cluster does not wait for the reports of `late`, the
+  /// initial members without which it was bootstrapped. They have to join like any new member.
   VersionMonitor(std::uint32_t supported_version, MemberContext& context,
-                 std::function<std::uint32_t()> cluster)
-      : supported_version_(supported_version), context_(context), cluster_(std::move(cluster)) {}
+                 std::function<std::uint32_t()> cluster, std::vector<raft::NodeId> late = {})
+      : supported_version_(supported_version),
+        context_(context),
+        cluster_(std::move(cluster)),
+        late_(std::move(late)) {}
 
   // MemberComponent
   void on_applied(AppliedBatch& batch) override;
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_status_changed(const raft::CoreStatus& status) override;
   void on_tick(Time now) override;
+  void fail_requests() override;
+
+  /// Has this member confirm the upgrade to `version` as soon as all members support it. Tells `done` whether
+  /// that has happened within kEarlyConfirmationWait, which is enough to hear from every running member.
+  void confirm_early(std::uint32_t version, Time now, std::function<void(bool)> done);
 
   void add_report(Time now, raft::NodeId from, const VersionMessage& message);
 
@@ -71,20 +81,30 @@ class VersionMonitor final : public MemberComponent {
     Time at;
   };
 
+  struct Waiting {
+    Time deadline;
+    std::function<void(bool)> done;
+  };
+
+  void answer_waiting(Time now);
   /// 0 if the member has not reported its version.
   [[nodiscard]] std::uint32_t version_of(Time now, raft::NodeId member) const;
 
   const std::uint32_t supported_version_;
   MemberContext& context_;
   const std::function<std::uint32_t()> cluster_;
+  const std::vector<raft::NodeId> late_;
+  std::atomic<std::uint32_t> needed_ = 0;  // the version of confirm_early()
+  std::atomic<bool> is_stopped_ = false;
   std::optional<raft::NodeId> leader_;    // only for on_status_changed()
   Time reported_at_;                      // only for on_tick()
   Time proposed_at_;                      // only for on_tick()
   std::optional<Time> due_since_;         // only for on_tick()
   std::atomic<bool> report_now_ = false;  // report the version at the next tick
   std::atomic<bool> check_now_ = false;   // check at the next tick whether the version can be raised
-  mutable std::mutex mutex_;              // guards the following member
+  mutable std::mutex mutex_;              // guards the following members
   std::map<raft::NodeId, Report> reports_;
+  std::vector<Waiting> waiting_;  // one for each call of a client
 };
 
 }  // namespace kv

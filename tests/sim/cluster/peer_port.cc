@@ -51,12 +51,22 @@ const Server* PeerPort::find(raft::NodeId id) const {
 }
 
 bool PeerPort::is_connected(const Server* other) const {
-  return other != nullptr && server_.context().network.is_connected(server_.address(), other->address());
+  return other != nullptr && server_.context().network.is_connected(server_.address(), other->address()) &&
+         is_admitted_by(*other);
+}
+
+/// The keys are checked for each message, so that none passes between two calls of dial(). Messages for other
+/// clusters are dropped when they arrive.
+bool PeerPort::is_admitted_by(const Server& other) const {
+  if (server_.context().options.trusts_network) return true;
+  if (server_.port() != this || other.port() == nullptr) return false;
+  const raft::AsioTransportOptions& its = other.port()->options_;
+  return its.cluster_id != options_.cluster_id || admit_each_other(options_, its);
 }
 
 void PeerPort::send(raft::NodeId to, std::vector<raft::Message> messages) {
   const Server* const other = find(to);
-  if (server_.member() != nullptr && other != nullptr)
+  if (server_.member() != nullptr && other != nullptr && is_admitted_by(*other))
     server_.member()->send(other->address(), to, std::move(messages));
 }
 

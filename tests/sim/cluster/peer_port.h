@@ -58,6 +58,7 @@ class PeerPort final : public raft::PeerTransport {
   /// The server at one of the addresses of the peer that has its data, or null.
   [[nodiscard]] const Server* find(raft::NodeId id) const;
   [[nodiscard]] bool is_connected(const Server* other) const;
+  [[nodiscard]] bool is_admitted_by(const Server& other) const;
   void shake_hands(raft::NodeId id, Peer& peer, const Server& other);
 
   Server& server_;

@@ -44,7 +44,8 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
   settings_.name = name_of(number);
   settings_.data_dir = kDataDirectory;
   settings_.sets_peer_urls = true;
-  settings_.trusted_network = true;  // clients log in, and the simulated network has no TLS
+  settings_.trusted_network = all.trusts_network;
+  settings_.client_tls.client_cert_auth = all.needs_certificates;
   move_to(name_of(number));
   settings_.heartbeat_interval = milliseconds_of(all.tick * core.heartbeat_ticks);
   const std::uint64_t more_ticks = all.mixed_settings ? random_.below(core.election_ticks) : 0;
@@ -56,6 +57,7 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
   environment.sleep = [this](std::chrono::milliseconds duration) { sleep(duration); };
   environment.random = [this] { return random_.next(); };
   environment.transport = [this](raft::AsioTransportOptions options) {
+    if (!context_.options.hellos_have_urls) options.advertised_urls.clear();
     return std::make_unique<PeerPort>(*this, std::move(options));
   };
   environment.member_list_client =

@@ -221,6 +221,11 @@ SimOptions options_of_seed(std::uint64_t seed) {
   // With these commands, a server that loses its disk twice can lose its place, which needs an operator.
   options.faults.is_careless |=
       options.command_version < kv::kInheritedUrlsVersion && options.faults.emptied_disk > 0;
+  // The simulated operator admits no strangers, so keys are only checked if no disk is lost.
+  const FaultOptions& faults = options.faults;
+  options.trusts_network = faults.is_careless || faults.emptied_disk > 0 || faults.forgotten_writes > 0;
+  options.needs_certificates = !options.trusts_network && random.percent(50);
+  options.hellos_have_urls = random.percent(75);
   return options;
 }
 
@@ -235,6 +240,8 @@ std::string describe(const SimOptions& o) {
       << " cache_bytes_max=" << core.cache_bytes_max << " caught_up_entries=" << core.caught_up_entries
       << " disk_stall_ticks=" << core.disk_stall_ticks << " lease_reads=" << core.lease_reads
       << " priorities=" << o.priorities << " mixed_settings=" << o.mixed_settings << "\n"
+      << "peers: trusts_network=" << o.trusts_network << " needs_certificates=" << o.needs_certificates
+      << " hellos_have_urls=" << o.hellos_have_urls << "\n"
       << "replica: held_ticks_max=" << o.replica.held_ticks_max
       << " read_retry_ticks=" << o.replica.read_retry_ticks
       << " applying_bytes_max=" << o.replica.applying_bytes_max

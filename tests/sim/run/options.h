@@ -119,7 +119,11 @@ struct SimOptions {
   bool late_ticks = false;
   /// The newest one that the members support. Before version 4, lost writes are not proposed again.
   std::uint32_t command_version = kv::kSupportedVersion;
-  bool priorities = false;  ///< members have different election priorities (their id modulo 3)
+  /// Otherwise the members check each other's keys while clients need a login, or with `needs_certificates`.
+  bool trusts_network = true;
+  bool needs_certificates = false;
+  bool hellos_have_urls = true;  ///< those of release 0.7 have none
+  bool priorities = false;       ///< members have different election priorities (their id modulo 3)
   /// Each member has its own setting for lease reads, and its own election timeout, of up to twice that
   /// above.
   bool mixed_settings = false;

@@ -176,13 +176,17 @@ TEST(LostDisk, AFounderBuildsItsStateAgainWhateverItsSettingsSay) {
 
 /// Runs `script` with a cluster that has grown from one member to three, and the ID of that one.
 template <class Script>
-void for_grown_clusters(Script script) {
-  for_seeds_with([](SimOptions& options) { options.founding = options.grown = true; },
-                 [&](Scenario& s) {
-                   s.cluster().grow();
-                   s.put_to_leader(3);
-                   script(s, s.cluster().servers().address(0));
-                 });
+void for_grown_clusters(Script script, bool hellos_have_urls = false) {
+  for_seeds_with(
+      [=](SimOptions& options) {
+        options.founding = options.grown = true;
+        options.hellos_have_urls = hellos_have_urls;
+      },
+      [&](Scenario& s) {
+        s.cluster().grow();
+        s.put_to_leader(3);
+        script(s, s.cluster().servers().address(0));
+      });
 }
 
 void await(Scenario& s, const std::string& what, const std::function<bool()>& condition) {
@@ -227,6 +231,21 @@ TEST(GrownCluster, ItsFirstMemberWaitsForTheOthersUnlessItIsToldThatTheClusterIs
     await_replacement(s, first);
     EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 1U);
   });
+}
+
+TEST(GrownCluster, ItsFirstMemberJoinsThroughThoseThatCallIt) {
+  for (const bool is_called_late : {false, true}) {
+    const auto script = [=](Scenario& s, NodeId first) {
+      if (is_called_late) s.cluster().isolate(first);
+      lose_disk(s, first);
+      await(s, "no cluster is founded",
+            [&] { return !is_called_late || count_of(s, CoverageEvent::kSecondClusterFounded) > 0; });
+      s.cluster().reconnect(first);
+      await_replacement(s, first);
+      EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 0U) << "the operator was needed";
+    };
+    for_grown_clusters(script, true);
+  }
 }
 
 TEST(GrownCluster, AnAddedMemberKeepsItsIdWithTheSettingsOfAnInitialOne) {

@@ -31,12 +31,12 @@ TEST(PeerRequests, HaveTheBytesThatOtherReleasesExpect) {
   EXPECT_EQ(encode_request(PeerRequest::kReport), "\x05");
   EXPECT_EQ(encode_request(PeerRequest::kCheck, 9), "\x06" + nonce);
   EXPECT_EQ(encode_request(PeerRequest::kRestore), "\x07");
-  EXPECT_EQ(encode_request(PeerRequest::kAccess), "access");
+  EXPECT_EQ(encode_request(PeerRequest::kSignedMembers, 9), "\x08" + nonce);
   EXPECT_EQ(decode_request("\x06" + nonce).nonce(), 9U);
 }
 
 TEST(PeerRequests, OneThatIsUnknownOrMalformedAsksForTheMembers) {
-  for (const char* bytes : {"\x08", "\x03short", "\x05more", "acces"})
+  for (const char* bytes : {"\x08", "\x03short", "\x05more", "access"})
     EXPECT_EQ(decode_request(bytes).kind, PeerRequest::kMembers) << bytes;
 }
 

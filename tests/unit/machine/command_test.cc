@@ -76,6 +76,7 @@ std::vector<Operation> samples() {
           RemoveMemberOp{.member = NodeId(6)},
           UpdateMemberOp{.member = NodeId(6), .peer_urls = {"http://p:3"}},
           PromoteMemberOp{.member = NodeId(6)},
+          PublishKeyOp{.member = NodeId(7), .key = std::string(32, 'k')},
           LeaseGrantOp{.lease = -1, .ttl = 9000000000},
           LeaseRevokeOp{.lease = 77},
           LeaseExpireOp{.lease = 77, .term = raft::Term(5)},

@@ -7,6 +7,7 @@ kvd_test(net_test
     handshake_test.cc
     hostile_peer_test.cc
     member.cc
+    proof_test.cc
     proposal_bypass_test.cc
     raw_socket.cc
     reconnect_test.cc

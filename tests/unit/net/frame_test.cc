@@ -102,7 +102,7 @@ TEST(Frame, WithAnyBitFlippedIsNeverDelivered) {
 }
 
 TEST(Frame, OfUnknownTypeIsRefused) {
-  for (const std::uint32_t type : {0U, 9U, 255U}) {
+  for (const std::uint32_t type : {0U, 11U, 255U}) {
     const auto bodies = read_all(header("KVRP", type, 0));
     ASSERT_FALSE(bodies);
     EXPECT_EQ(bodies.error().code, ErrorCode::kCorruption);

@@ -81,6 +81,7 @@ TEST(HostilePeer, AtTheAddressOfAnotherMemberIsRefused) {
   Member a(1);
   Member b(2);
   a.add_peer(3, b.port());
+  b.add_peer(a);
   a.start();
   b.start();
   EXPECT_TRUE(

@@ -35,6 +35,13 @@ TEST_F(VersionMonitorTest, RaisesToTheVersionThatAllMembersSupport) {
   EXPECT_FALSE(monitor_.due(kNow, kTwo, 3)) << "it is there already";
 }
 
+TEST_F(VersionMonitorTest, OnlyANewClusterGoesOnWithoutALateMember) {
+  for (const std::uint32_t cluster : {1U, 2U}) {
+    const VersionMonitor monitor(5, context_, [cluster] { return cluster; }, {raft::NodeId(2)});
+    EXPECT_EQ(monitor.due(kNow, kTwo, cluster).has_value(), cluster == 1);
+  }
+}
+
 TEST_F(VersionMonitorTest, IgnoresOldReports) {
   monitor_.add_report(kNow, raft::NodeId(2), {.supported = 3, .cluster = 1});
   EXPECT_TRUE(monitor_.due(kNow + kVersionReportLifetime, kTwo, 1));
@@ -101,6 +108,19 @@ class UpgradeTest : public ::testing::Test {
   testing::FakeMemberContext context_{raft::NodeId(1)};
   VersionMonitor monitor_{5, context_, [] { return 2U; }};
 };
+
+TEST_F(UpgradeTest, IsConfirmedEarlyByAnyMemberOnceAllSupportTheVersion) {
+  context_.leading = false;
+  std::optional<bool> has_confirmed;
+  monitor_.confirm_early(5, kNow, [&](bool result) { has_confirmed = result; });
+  tick(kNow, 4);
+  EXPECT_EQ(has_confirmed, std::nullopt);
+  tick(kNow + kEarlyConfirmationWait, 4);
+  EXPECT_EQ(has_confirmed, false);
+  EXPECT_TRUE(context_.proposed.empty());
+  tick(kNow + 2 * kEarlyConfirmationWait);
+  EXPECT_EQ(context_.proposed.size(), 1U);
+}
 
 TEST_F(UpgradeTest, IsConfirmedAfterTheRollbackPeriod) {
   tick(kNow, 4);

@@ -313,6 +313,7 @@ Outcome<ExitCode> run_enable(Context& context) {
   }
   if (!enabled) return refuse(enabled.error());
   context.io.out << "Authentication Enabled\n";
+  if (!enabled->warning().empty()) context.io.err << "warning: " << printable(enabled->warning()) << '\n';
   return kExitOk;
 }
 

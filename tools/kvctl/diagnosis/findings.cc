@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libraft/base/format.h"
+#include "libraft/base/url.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
@@ -424,6 +425,24 @@ class Examination {
         {"create certificates", {local_command({"kvctl", "help", "cert", "create"})}});
   }
 
+  [[nodiscard]] bool is_not_admitted(const MemberReport& member) const {
+    const auto names_it = [&](const MetricSeries& one) {
+      return one.label("peer") == id_text(member.member.id());
+    };
+    return std::ranges::any_of(cluster_.members, [&](const MemberReport& one) {
+      return one.metrics.sum("kvd_peer_not_admitted", names_it).value_or(0) > 0;
+    });
+  }
+
+  [[nodiscard]] Advice advice_to_admit(const MemberReport& member) const {
+    const auto& urls = member.member.peerurls();
+    return cluster_.for_root(
+        {"if that server is yours, admit it. It must run with an empty data directory",
+         {guarded_command(
+             {"member", "replace", "--peer-urls=" + raft::comma_list({urls.begin(), urls.end()})},
+             {id_text(member.member.id()), member.name()})}});
+  }
+
   void check_unreachable(const MemberReport& member) {
     const Advice on_machine = run_on(member, {"systemctl", "status", "kvd"});
     if (cluster_.awaits_first_quorum()) {
@@ -436,6 +455,10 @@ class Examination {
           cluster_.for_root({.text = "start it. If it is not wanted any more, remove it",
                              .commands = {change_of(member, "remove")},
                              .is_alternative = true}));
+    } else if (is_not_admitted(member)) {
+      add(Severity::kError, member.name(),
+          "a server waits at its address, but is not admitted, because it does not have the member's key",
+          advice_to_admit(member));
     } else if (member.is_repairing) {
       add(Severity::kWarning, member.name(),
           "it is replacing damaged data, and serves no requests until it has a new copy; check its disk",
@@ -455,6 +478,12 @@ class Examination {
 
   void check_state(const MemberReport& member) {
     const MetricValues& metrics = member.metrics;
+    if (metrics.sum("kvd_peer_port_open").value_or(0) > 0) {
+      add(Severity::kWarning, member.name(),
+          "its peer port can bypass the login or the client certificates until the upgrade is confirmed",
+          cluster_.for_root(
+              {"once all members run this release, confirm it", {guarded_command({"upgrade", "confirm"})}}));
+    }
     if (metrics.sum("kvd_state_diverged").value_or(0) > 0) {
       add(Severity::kError, member.name(),
           "its data has diverged from that of a majority, and it serves no requests until it has recovered",

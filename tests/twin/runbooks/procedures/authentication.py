@@ -5,19 +5,15 @@ from pathlib import Path
 from certificates import Authority
 
 
-def _enable(lab, cluster):
+def _enable(lab):
     lab.run("etcdctl role add root; etcdctl user add root:secret; etcdctl user grant-role root root")
-    if not lab.attempt("auth enable", lab.run, "etcdctl auth enable", "Authentication Enabled"):
-        lab.environment["KVD_TRUSTED_NETWORK"] = "true"
-        for one in cluster:
-            one.restart()
-        lab.run("etcdctl auth enable", "Authentication Enabled")
+    lab.run("etcdctl auth enable", "Authentication Enabled")
 
 
 def users_and_roles(lab):
     """Give a user access to some keys, change the password, and take it all back."""
     cluster = lab.cluster(1, bcrypt_cost=4)
-    _enable(lab, cluster)
+    _enable(lab)
     root, ann = "etcdctl --user root --password secret", "etcdctl --user ann:first"
     lab.fails("etcdctl get app/1", "user name is empty")
     lab.run("curl -fsS 10.0.0.1:2379/health", '"health":"true"')
@@ -44,7 +40,7 @@ def common_name(lab):
     Authority(Path("pki")).issue("job")
     lab.run("etcdctl user add job --no-password; etcdctl role add jobs; etcdctl user grant-role job jobs")
     lab.run("etcdctl role grant-permission jobs readwrite result")
-    _enable(lab, cluster)
+    _enable(lab)
     job = "ETCDCTL_CERT=pki/job.pem ETCDCTL_KEY=pki/job.key etcdctl"
     lab.run(f"{job} put result 1")
     lab.fails(f"{job} get app/1", "permission denied")

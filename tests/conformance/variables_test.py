@@ -24,7 +24,7 @@ OF_OTHERS = {
     "ETCD_PORT": "tcp://127.0.0.1:2379", "ETCD_SERVICE_HOST": "127.0.0.1", "ETCD_PEER_PORT_2380_TCP_PROTO": "tcp",
     # images and installers
     "ETCD_ROOT_PASSWORD": "secret", "ETCD_CONF_FILE": "/missing", "ETCD_ON_K8S": "yes", "ETCD_VERSION": "3.5", "ETCD_PROXY": "off",
-    "ETCD_ENABLE_V2": "False",
+    "ETCD_ENABLE_V2": "False", "ETCD_BASE_DIR": "/opt/bitnami/etcd",
     # scripts
     "ETCD_TOKEN": "secret", "ETCD_PEER": "http://127.0.0.1:1", "ETCD_AUDIT_LOG": "/var/log/audit", "ETCD_BOOTSTRAP_EXPECT": "3",
     "ETCD_HELP": "true",

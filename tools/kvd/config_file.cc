@@ -219,6 +219,7 @@ class FileReader {
     if (!near.empty()) return refuse(key, what + "; did you mean " + near + "?");
     if (unknown_ == UnknownKeys::kRefuse || node.IsMap()) return refuse(key, what);
     remarks_.warnings.push_back(refuse(key, what + ", and is ignored").error().text());
+    remarks_.unknown.emplace_back(printable(name), Setting{node.IsScalar() ? node.Scalar() : "", place(key)});
     return check_text(key, key);
   }
 

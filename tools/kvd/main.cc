@@ -22,6 +22,7 @@
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
 #include "libkv/member/recovery.h"
+#include "libkv/server/server.h"
 #include "libkv/version/version.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/escape.h"
@@ -39,6 +40,7 @@
 #include "tools/kvd/etcd_exit.h"
 #include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/log.h"
+#include "tools/kvd/login_settings.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/options.h"
@@ -190,6 +192,7 @@ CheckedConfig check_settings_and_environment(const Collected& collected, bool mo
   checked.warnings.insert(checked.warnings.end(), collected.remarks.warnings.begin(),
                           collected.remarks.warnings.end());
   report_unknown_variables(environment_list(), collected.settings, checked);
+  check_login(find_login_settings(environment_list(), collected.remarks), checked);
   return checked;
 }
 
@@ -199,6 +202,7 @@ struct Process {
   Settings settings;                   ///< in effect
   Log log;
   ServiceNotifier notifier;
+  std::vector<std::string> unconfirmed_login;  ///< see CheckedConfig
 };
 
 void announce_stop(int signal, const Process& process) {
@@ -285,10 +289,23 @@ void reload(Process& process) {
   process.notifier.reloaded();
 }
 
+/// Returns true if a setting asks for a login, and the member has caught up with a cluster that needs none.
+/// Once it has seen a login, `auth disable` does not stop it.
+bool lacks_login(Member& node, Process& process) {
+  if (process.unconfirmed_login.empty() || !node.ready()) return false;
+  if (node.server().auth_enabled()) process.unconfirmed_login.clear();
+  return !process.unconfirmed_login.empty();
+}
+
 /// Runs until a signal ends the process. Returns an exit code if the disk fails or the member is removed, and
 /// nothing if the node must be started again.
 std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
   for (;;) {
+    if (lacks_login(*node, process)) {
+      node->stop(milliseconds(0));
+      process.log.flush();
+      return print_error(missing_login_error(process.unconfirmed_login), kExitConfig);
+    }
     node->wait(process.notifier.time_to_report(Clock::now()), signal_descriptor());
     const auto signal = take_signal();
     if (const auto running = node->tick(); !running) {
@@ -310,7 +327,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
       node.reset();
       return std::nullopt;
     }
-    process.notifier.report(*node, Clock::now());
+    if (!lacks_login(*node, process)) process.notifier.report(*node, Clock::now());
   }
 }
 
@@ -326,7 +343,8 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                               .send_to_journal = find_journal(),
                               .outputs = checked.config.log_outputs,
                               .rotation = checked.config.log_rotation}),
-                  .notifier = make_service_notifier()};
+                  .notifier = make_service_notifier(),
+                  .unconfirmed_login = checked.unconfirmed_login};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings) {
     if (std::ranges::count(checked.logged_by_member, warning) == 0)

@@ -41,6 +41,7 @@ enum class UnknownKeys : std::uint8_t { kRefuse, kWarn };
 struct FileRemarks {
   std::vector<std::string> warnings;                      ///< about parts of the file that are ignored
   std::vector<std::pair<std::string, Setting>> replaced;  ///< options that a later line sets again
+  std::vector<std::pair<std::string, Setting>> unknown;   ///< keys that are no options, and are ignored
 };
 
 /// Adds the settings of --config-file that are not in `settings` yet. `path` is used in error messages.

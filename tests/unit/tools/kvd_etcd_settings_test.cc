@@ -10,6 +10,7 @@
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/foreign_variables.h"
+#include "tools/kvd/login_settings.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
 
@@ -413,6 +414,23 @@ TEST(Variables, ThoseOfPatroniOfImagesAndOfScriptsAreAccepted) {
                         {"ETCD_INITIAL_CLUSTER_TOKEN", "tutorial"},
                         {"ETCD_UNSUPPORTED_ARCH", "arm64"}})
                   .creates_cluster);
+}
+
+TEST(Variables, ThoseThatAskForALoginAreRecognized) {
+  for (const std::string variable :
+       {"ETCD_ROOT_PASSWORD=a", "ETCD_ROOT_PASSWORD_FILE=/a", "KVD_ROOT_PASSWORD=a", "ETCD_ROOT_PASWORD=a",
+        "ETCD_ROOTPASSWORD=a", "ECTD_ROOT_PASS=a", "etcd_admin_password=a", "ALLOW_NONE_AUTHENTICATION=no",
+        "ETCD_ALLOW_NONE_AUTHENTICATION=False", "ETCD_AUTH_ENABLED=true", "KVD_ENABLE_AUTHENTICATION=yes"}) {
+    EXPECT_EQ(find_login_settings(Lines{"HOME=/", variable}, {}),
+              Lines{variable.substr(0, variable.find('='))});
+    EXPECT_EQ(find_login_settings(Lines{variable, "ETCD_BASE_DIR=/opt/bitnami/etcd"}, {}), Lines());
+  }
+  for (const std::string variable :
+       {"ETCD_ROOT_PASSWORD=", "ALLOW_NONE_AUTHENTICATION=yes", "ETCD_AUTH_ENABLED=false", "ETCD_PASSWORD=a",
+        "ETCDCTL_PASSWORD=a", "MYSQL_ROOT_PASSWORD=a", "ETCD_ROOT_CA_PASSWORD=a",
+        "ETCD_CLIENT_CERT_AUTH=true", "ETCD_CLIENT_CERT_AUTH=false", "ETCD_AUTH_TOKEN_TTL=1",
+        "ETCD_AUTH_SERVICE_PORT=1"})
+    EXPECT_EQ(find_login_settings(Lines{variable}, {}), Lines()) << variable;
 }
 
 TEST(Directories, OneThatWasMisreadIsRefusedUnlessItExists) {

@@ -37,10 +37,6 @@ class MemoryState {
   [[nodiscard]] virtual Result<void> load(std::string_view saved) = 0;
 };
 
-/// The largest MemoryState, in bytes, that a member with libraft 0.7 or older accepts. Later ones have no
-/// limit.
-inline constexpr std::size_t kStateBytesMax = 1U << 30U;
-
 /// A replicated state that the program stores itself, for example in a database. As in a MemoryState, the
 /// effect of a command must depend on nothing but the state, the command and its index.
 ///

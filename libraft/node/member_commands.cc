@@ -58,7 +58,7 @@ Result<void> with_error_text(NodeId id, const std::expected<MemberInfo, TableErr
   }
 }
 
-/// A program may add a member at the address of another one before it removes that one.
+/// Node::add_member refuses the address of another member, but older logs have such additions.
 constexpr AddRules kRulesOfNodes{.may_share_urls = true};
 
 Result<void> apply_addition(NodeTable& table, const MemberInfo& member) {

@@ -9,6 +9,7 @@
 #include "libraft/base/format.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/url_spelling.h"
+#include "libraft/core/describe.h"
 #include "libraft/directory/machine_files.h"
 #include "libraft/node/callback_scope.h"
 #include "libraft/node/node_run.h"
@@ -37,6 +38,21 @@ void add_scope(std::function<void(Arguments...)>& callback) {
 
 Error restart_error() {
   return {ErrorCode::kUnavailable, "raft", "the node restarts to repair its files"};
+}
+
+/// Fails if another member has one of the endpoints. For a repeated addition, returns the known address,
+/// because the table recognizes a repetition only in the same spelling.
+Result<PeerAddress> address_to_add(const PeerAddress& member, const std::vector<PeerAddress>& members) {
+  const auto urls_of = [](const PeerAddress& one) { return member_at(one, false).peer_urls; };
+  if (const auto known = std::ranges::find(members, member.id, &PeerAddress::id); known != members.end())
+    return same_urls(urls_of(*known), urls_of(member)) ? *known : member;
+  for (const PeerAddress& other : members) {
+    if (!share_url(urls_of(other), urls_of(member))) continue;
+    return fail(ErrorCode::kAlreadyExists, "member " + describe(member.id),
+                formatted("has an endpoint of member {}; choose another one, or remove that member first",
+                          describe(other.id)));
+  }
+  return member;
 }
 
 }  // namespace
@@ -221,13 +237,16 @@ Result<void> Node::add_member(const PeerAddress& member) {
   RETURN_IF_ERROR(check_may_wait());
   // Nodes that join later could not start with an address that is not valid.
   const std::vector<std::string> urls = member_at(member, false).peer_urls;
-  for (const std::string& url : urls) RETURN_IF_ERROR(parse_url(url));
-  // The table recognizes a repetition only in the same spelling.
-  PeerAddress added = member;
-  for (const PeerAddress& known : members()) {
-    if (known.id == member.id && same_urls(member_at(known, false).peer_urls, urls)) added = known;
+  for (const std::string& url : urls) {
+    ASSIGN_OR_RETURN(const Url parsed, parse_url(url));
+    if (parsed.port == 0)
+      return fail(ErrorCode::kInvalidArgument, url,
+                  "has port 0; give the port on which the new member listens");
   }
   ASSIGN_OR_RETURN(const auto run, impl_->borrow());
+  // This member may not have applied a change that another one has just made.
+  RETURN_IF_ERROR(wait_for_result([&](Done done) { run->request_read(std::move(done)); }));
+  ASSIGN_OR_RETURN(const PeerAddress added, address_to_add(member, members()));
   RETURN_IF_ERROR(
       wait_for_result([&](Done done) { run->propose_change({.member = added}, std::move(done)); }));
   return {};

@@ -162,9 +162,10 @@ class RAFT_EXPORT Node {
   void read(std::function<std::string()> reader, Done done);
 
   /// Adds a member, which must then be started with NodeOptions::joins. It votes once it has caught up, so
-  /// the cluster remains available meanwhile. kAlreadyExists if its ID was removed, or is in use with other
-  /// endpoints. Other errors as for propose(); the call can safely be repeated. No member may run a version
-  /// of libraft without this method.
+  /// the cluster remains available meanwhile. kAlreadyExists if its ID was removed or is in use with other
+  /// endpoints, or if another member has one of its endpoints. kInvalidArgument for port 0. Other errors as
+  /// for propose(); the call can safely be repeated. No member may run a version of libraft without this
+  /// method.
   [[nodiscard]] Result<void> add_member(const PeerAddress& member);
   /// Removes a member, which may be down or the leader, and waits until the others no longer need it. From
   /// then on, its requests fail with kMismatch. kUnavailable if the others have no connected majority;

@@ -316,5 +316,22 @@ TEST_F(NodeMembersTest, InvalidChangesAreRefused) {
   EXPECT_EQ(one.members(), std::vector{address(1)});
 }
 
+TEST_F(NodeMembersTest, ANewMemberNeedsAPortOfItsOwn) {
+  start(1);
+  const auto add = [&](const std::vector<Endpoint>& endpoints) {
+    return refusal([&] { return node(1).add_member({NodeId(3), endpoints}); });
+  };
+  const Endpoint free = address(3).endpoints.front();
+  const std::uint16_t port = address(2).endpoints.front().port;
+  EXPECT_EQ(add({free, {free.host, 0}}), ErrorCode::kInvalidArgument);
+  EXPECT_EQ(add(address(1).endpoints), ErrorCode::kAlreadyExists);
+  ASSERT_TRUE(eventually([&] { return node(1).add_member({NodeId(2), {{"localhost", port}}}); }));
+  EXPECT_EQ(add({free, {"LOCALHOST", port}}), ErrorCode::kAlreadyExists)
+      << "a learner's, in another spelling";
+  EXPECT_EQ(node(1).members().size(), 2);
+  ASSERT_TRUE(eventually([&] { return node(1).remove_member(NodeId(2)); }));
+  EXPECT_TRUE(eventually([&] { return node(1).add_member({NodeId(3), {{"localhost", port}}}); }));
+}
+
 }  // namespace
 }  // namespace raft

@@ -1,6 +1,7 @@
 #include "libkv/api/http_pages.h"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,8 +13,10 @@
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/monitoring/metrics_renderer.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libraft/base/format.h"
 #include "libraft/base/text.h"
 #include "libraft/base/url.h"
+#include "libraft/core/describe.h"
 
 namespace kv::api {
 namespace {
@@ -169,6 +172,27 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
   });
 }
 
+/// The check `rollout`. A StatefulSet replaces its pods in descending order of their names, and may wait only
+/// for the pod that it has just replaced. So that one fails if a running voter would be stopped while a later
+/// one in this order is down. The running voter with the lowest name never fails, and serves the clients.
+std::optional<std::string> rollout_hazard(const KvServer& server, const std::vector<PeerMetrics>& peers) {
+  std::vector<MemberInfo> members = server.members();
+  std::ranges::sort(members, {}, &MemberInfo::name);
+  const MemberInfo* down = nullptr;
+  for (const MemberInfo& member : members) {
+    if (member.id == server.origin().member) break;
+    if (member.learner) continue;
+    const auto peer = std::ranges::find(peers, raft::describe(member.id), &PeerMetrics::peer);
+    if (peer == peers.end() || !peer->connected) {
+      down = &member;
+    } else if (down != nullptr) {
+      return raft::formatted("member {} must not be stopped while member {} is down", member.name,
+                             down->name.empty() ? raft::describe(down->id) : down->name);
+    }
+  }
+  return std::nullopt;
+}
+
 HttpResponse version_page() {
   return {.content_type = "application/json",
           .body = R"({"etcdserver":")" + std::string(kEtcdVersion) + R"(","etcdcluster":")" +
@@ -215,10 +239,12 @@ void answer_with_metrics(MetricsRenderer& renderer, const HttpRequest& request, 
 rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
                             std::function<std::vector<PeerMetrics>()> peers, Pages pages,
                             ProbeChecks checks) {
-  const auto renderer = std::make_shared<MetricsRenderer>([&context, &metrics, peers = std::move(peers)] {
+  const auto renderer = std::make_shared<MetricsRenderer>([&context, &metrics, peers] {
     return metrics.page(context.server, peers(), context.options);
   });  // shared by the copies of the handler
-  return [&context, &metrics, pages, checks, renderer](const HttpRequest& request, const Answer& answer) {
+  const auto has_passed_rollout = std::make_shared<std::atomic<bool>>(false);
+  return [&context, &metrics, pages, checks, renderer, peers = std::move(peers), has_passed_rollout](
+             const HttpRequest& request, const Answer& answer) {
     const Target target(request.target);
     const std::string_view path = target.path;
     const auto live = check_in_path(path, "/livez");
@@ -239,6 +265,15 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});
     }
     if (live) return probe(context, metrics, checks, false, *live, target, answer);
+    if (ready && target.has("include", "rollout") && !*has_passed_rollout) {
+      if (auto hazard = rollout_hazard(context.server, peers()))
+        return answer(checks_page({{"rollout", std::move(hazard)}}, false));
+      return probe(context, metrics, checks, true, *ready, target,
+                   [has_passed_rollout, answer](HttpResponse page) {
+                     if (page.status == 200) *has_passed_rollout = true;
+                     answer(std::move(page));
+                   });
+    }
     if (ready) return probe(context, metrics, checks, true, *ready, target, answer);
     if (path == "/health") return health(context, metrics, checks, target, answer);
     if (path == "/version") return answer(version_page());

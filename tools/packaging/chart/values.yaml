@@ -8,6 +8,8 @@ imagePullSecrets: []
 replicas: 3
 # To change it, add or remove the member first, and then confirm that here with the old number.
 resizeFrom: 0
+# An upgrade is refused if it would stop a member while another one is down. With this, it changes only the pods that you delete.
+repair: false
 
 # The volume of each member. Kubernetes does not allow changing these later.
 storage:

@@ -26,3 +26,6 @@
 {{- if not (or .Values.tlsSecret .Values.trustedNetwork) }}
   {{- fail "without TLS, every pod that can reach the members can read and change all data. For a new release, set tlsSecret to a secret with ca.crt, tls.crt and tls.key. If you trust all these pods, add --set trustedNetwork=true" }}
 {{- end }}
+{{- with and (not .Values.repair) (include "kvd.podDownInRollout" .) }}
+  {{- fail (printf "the pod %s is not ready, and this upgrade would stop a second member. Repeat it when that pod is ready. If the pod needs the new values to start, add --set repair=true, which stops no running member" .) }}
+{{- end }}

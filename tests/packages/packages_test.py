@@ -29,7 +29,7 @@ UNAVAILABLE = 69  # exit code of kvctl: no server could be reached
 APT = "apt-get --yes -o Dpkg::Use-Pty=0"
 
 
-def run(command: str, code: int = 0) -> str:
+def run(command: str, code: int | None = 0) -> str:
     """Runs a command as root on the machine, and returns its output. The exit code must be `code`."""
     output = MACHINE.console(command, code)
     print(f"a# {command}\n{output}", flush=True)
@@ -63,6 +63,15 @@ def copy_packages(name: str, version: str | None = None) -> None:
 
 def exists(path: str) -> bool:
     return os.path.lexists(MACHINE.path(path))
+
+
+def override(unit: str, lines: str) -> None:
+    """Gives the unit these further settings, in place of the previous ones."""
+    directory = MACHINE.path(f"/etc/systemd/system/{unit}.service.d")
+    shutil.rmtree(directory, ignore_errors=True)
+    if lines:
+        directory.mkdir()
+        (directory / "test.conf").write_text(f"[Service]\n{lines}\n")
 
 
 class Packages(unittest.TestCase):
@@ -118,6 +127,40 @@ class Packages(unittest.TestCase):
         self.assertEqual(run("kvctl --endpoints 127.0.0.1:3379 get c"), "c\nd\n")
         run("rm /etc/default/kvd-second && dpkg --configure kvd")
         self.assertNotIn(MACHINE.show("MainPID"), (before, "0"))
+
+    def test_5_a_check_runs_as_the_service_would(self):
+        run("mkdir /srv/test && cd /srv/test && echo KVD_ELECTION_TIMEOUT=never >bad.env && install -m 600 /etc/kvd/kvd.conf secret.conf")
+        before = MACHINE.show("MainPID")
+        for lines, error in {
+            "Environment=KVD_CONFIG_FILE=/srv/test/secret.conf": "secret.conf: cannot be read",
+            "EnvironmentFile=/srv/test/*.env": "KVD_ELECTION_TIMEOUT is 'never'",
+            "ExecStart=\nExecStart=-/usr/bin/kvd \\\n# a comment\n  --election-timeout=%p": "--election-timeout is 'kvd'",
+            "ExecStart=\nExecStart=/bin/sh -c 'exec /usr/bin/kvd --election-timeout=never'": "--election-timeout is 'never'",
+        }.items():
+            override("kvd", lines)
+            self.assertIn(error, run("! dpkg -i new/kvd_*.deb"))
+            self.assertEqual(MACHINE.show("MainPID"), before)
+        for lines in ("EnvironmentFile=/srv/test/bad.env\nUnsetEnvironment=KVD_ELECTION_TIMEOUT",
+                      "BindReadOnlyPaths=/etc/kvd:/mnt\nEnvironment=KVD_CONFIG_FILE=/mnt/kvd.conf", ""):
+            override("kvd", lines)
+            before = MACHINE.show("MainPID")
+            run("dpkg -i new/kvd_*.deb")
+            self.assertNotIn(MACHINE.show("MainPID"), (before, "0"))
+        self.assertEqual((MACHINE.show("DropInPaths"), MACHINE.show("NeedDaemonReload")), ("", "no"))
+        run("rm -r /srv/test && systemctl reload kvd")
+
+    def test_5_a_failed_restart_fails_the_upgrade(self):
+        other = run("systemctl show --value --property MainPID kvd@second")
+        run("echo KVD_ELECTION_TIMEOUT=never >/etc/default/kvd")
+        for command in ("KVD_SKIP_CHECK=1 dpkg -i new/kvd_*.deb", "dpkg --configure kvd"):
+            self.assertRegex(run(f"! {command}"), "(?s)is 'never'.*kvd.service has not started again")
+        run("rm /etc/default/kvd")
+        override("kvd", "ExecStartPre=/bin/false")  # systemd tries this again and again
+        self.assertIn("kvd.service has not started again", run("! dpkg --configure kvd"))
+        self.assertEqual(run("systemctl show --value --property MainPID kvd@second"), other)
+        override("kvd", "")
+        run("dpkg --configure kvd")
+        self.assertEqual(run("kvctl get a"), "a\nb\n")
 
     def test_5_an_upgrade_restarts_services_and_keeps_settings_and_data(self):
         run("echo '# mine' >>/etc/kvd/kvd.conf")

@@ -82,6 +82,18 @@ class Portable(unittest.TestCase):
         same_files = "cd old && find bin lib share -type f | xargs -I @ cmp @ /usr/@"
         self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
 
+    def test_an_upgrade_reports_a_member_that_would_not_start_or_has_not(self):
+        for install, upgrade, remove in (("old/install.sh", "new/install.sh", "old/install.sh --remove"),
+                                         (f"{RPM} -i old.rpm", f"{RPM} -U --replacepkgs kvd-99.0-*.rpm", f"{RPM} -e kvd")):
+            code = None if upgrade.startswith(RPM) else 1  # for rpm, a failed scriptlet after the installation is only a warning
+            run(f"{install} && systemctl start kvd && echo KVD_ELECTION_TIMEOUT=never >/etc/default/kvd")
+            before = MACHINE.show("MainPID")
+            self.assertRegex(run(upgrade, code), "(?s)is 'never'.*kvd.service would not start")
+            self.assertEqual(MACHINE.show("MainPID"), before)
+            self.assertIn("kvd.service has not started again", run(f"KVD_SKIP_CHECK=1 {upgrade}", code))
+            run(f"rm /etc/default/kvd && {upgrade} && kvctl put a b")
+            run(f"{remove} && rm -r /etc/kvd /etc/default/kvd-backup /var/lib/kvd && userdel kvd")
+
     def test_an_existing_account_and_linked_settings_are_used(self):
         for install, remove in (("ln -s old/install.sh link && sh link", "./link --remove"), (f"{RPM} -i old.rpm", f"{RPM} -e kvd")):
             run(f"useradd -N kvd && mkdir /etc/kvd && ln -s /mnt/kvd.conf /etc/kvd && {install}")

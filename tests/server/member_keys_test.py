@@ -14,8 +14,9 @@ import shutil
 import unittest
 from pathlib import Path
 
-from open_ports_test import ADDRESS, TRUST, WithMembers, enter_namespace, free_port, run, testenv, wait_until
+from open_ports_test import ADDRESS, TRUST, WithMembers, enter_namespace, free_port, run, testenv
 from server import Server
+from waiting import wait_until
 
 ROOT = "--user=root:secret"
 WAITS = "does not have the key of that member"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""No port bypasses a login or client certificates, and the upgrade of a package stops no member for that.
+"""No port bypasses a login or client certificates.
 
 The tests run in a network namespace of their own, where members can listen beyond loopback.
 """
@@ -18,17 +18,9 @@ import testenv
 from certificates import LOOPBACK, Authority
 from ports import free_port
 from server import Server
-from waiting import wait_until
 
 CONFIG, INSIDE, ADDRESS = 78, "--inside", "10.0.0.1"
 TRUST, ADVICE = "--trusted-network", "echo KVD_TRUSTED_NETWORK=true >>/etc/default/kvd\n"
-# Answers for one unit, from the files in its own directory.
-SYSTEMCTL = """#!/bin/sh
-case $1 in
-list-units) echo "kvd.service loaded active running kvd" ;;
-show) cat "$(dirname "$0")/$4" ;;
-esac
-"""
 
 
 def run(*words, **variables) -> subprocess.CompletedProcess:
@@ -156,57 +148,6 @@ class Ports(WithMembers):
         etcd.terminate()
         etcd.kind = "kvd"
         self.succeeds(etcd.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
-
-
-class Packages(WithMembers):
-    """The check in the maintainer scripts. tests/packages runs it with dpkg and systemd."""
-
-    def setUp(self):
-        super().setUp()
-        self.server = self.member("a")
-        self.server.environment = {"KVD_TRUSTED_NETWORK": "true"}
-        self.server.start().wait_healthy()
-        self.defaults = self.directory / "defaults"
-        for name, text in {"systemctl": SYSTEMCTL, "join": "read -r line\n", "StateDirectory": "kvd\n",
-                           "Environment": 'KVD_LOG_LEVEL=warn "OTHER=a b"\n',
-                           "EnvironmentFiles": f"/missing (ignore_errors=yes)\n{self.defaults} (ignore_errors=yes)\n"}.items():
-            (self.directory / name).write_text(text)
-        (self.directory / "systemctl").chmod(0o755)
-
-    def check_members(self, *flags: str) -> subprocess.CompletedProcess:
-        """A shell that runs the script `join` stands for the member, so that it can have any options."""
-        words = ["kvd", "join", *self.server.command()[1:], *flags]
-        with subprocess.Popen(words, executable=testenv.tool("bash", "bash"), cwd=self.directory, stdin=subprocess.PIPE) as process:
-            (self.directory / "MainPID").write_text(f"{process.pid}\n")
-            return run("sh", "-ec", '. "$0"; check_members "$1"', testenv.ROOT / "tools/packaging/check_members.sh", testenv.binary("kvd"),
-                       PATH=f"{self.directory}:{testenv.shell_path()}")
-
-    def test_the_check_before_a_restart_refuses_what_kvd_refuses(self):
-        for has_login in (False, True):
-            if has_login:
-                self.require_login(self.server)
-                wait_until(lambda: self.check(self.server).returncode == CONFIG, "the database has the change")
-            for flags, *verdicts in self.settings(self.server):
-                with self.subTest(flags=flags, has_login=has_login):
-                    of_kvd, of_script = self.check(self.server, *flags), self.check_members(*flags)
-                    self.assertEqual((of_kvd.returncode, of_script.returncode), (CONFIG, 1) if verdicts[has_login] else (0, 0),
-                                     of_kvd.stderr + of_script.stderr)
-                    self.assertEqual([ADVICE in done.stderr for done in (of_kvd, of_script)], [verdicts[has_login]] * 2)
-
-    def test_the_variables_are_those_of_the_next_start(self):
-        self.require_login(self.server)
-        wait_until(lambda: self.check(self.server).returncode == CONFIG, "the database has the change")
-        for text, code in {"": 1, "#KVD_TRUSTED_NETWORK=true\n": 1, "KVD_TRUSTED_NETWORK=true\nKVD_TRUSTED_NETWORK=false\n": 1,
-                           "KVD_TRUSTED_NETWORK=true": 0, 'A=b c\n KVD_TRUSTED_NETWORK = "true" \r\n': 0,
-                           "KVD_TRUSTED_NETWORK=\\\n'1'\n": 0}.items():
-            self.defaults.write_text(text)
-            self.assertEqual(self.check_members().returncode, code, text)
-
-    def test_no_member_is_restarted_with_any_other_invalid_setting(self):
-        self.assertEqual(self.check_members().returncode, 0)
-        self.defaults.write_text("KVD_ELECTION_TIMEOUT=never\n")
-        refused = self.check_members()
-        self.assertEqual((refused.returncode, "KVD_ELECTION_TIMEOUT is 'never'" in refused.stderr), (1, True), refused.stderr)
 
 
 def enter_namespace() -> None:

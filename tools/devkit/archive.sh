@@ -94,7 +94,7 @@ cp -a "$UNPACKED"/usr/{bin,share} "$TOP"
 cp -a "$UNPACKED"/usr/lib/{systemd,sysusers.d,tmpfiles.d} "$TOP/lib"
 mv "$TOP"/share/zsh/{vendor-completions,site-functions} # the first is Debian's alone
 cp "$SOURCE"/{LICENSE,README.md,tools/packaging/install.sh} "$TOP"
-sed -i -e "\|^\. \./check_members.sh\$|{r $SOURCE/tools/packaging/check_members.sh" -e 'd}' "$TOP/install.sh"
+sed -i -e "\|^\. \./restart_members.sh\$|{r $SOURCE/tools/packaging/restart_members.sh" -e 'd}' "$TOP/install.sh"
 cp "$SOURCE/LICENSE" "$LICENSES"
 cp -r "$SOURCE/man" "$TOP"/share/doc/kvd/reference/lib{kv,raft} "$TOP" # for the links in README.md and in the guides
 for program in "${PROGRAMS[@]}"; do

@@ -14,7 +14,7 @@ tar --extract --file "$1" --directory "$UNPACKED" --strip-components=1
 glibc=$("$SOURCE/tools/devkit/needed_glibc.sh" "$UNPACKED")
 HOME=$WORK SOURCE_DATE_EPOCH=$EPOCH rpmbuild -bb --quiet --target "$processor-linux" --dbpath "$WORK/database" \
   --define "_topdir $WORK" --define "_tmppath $WORK" --define "kvd_version $version" --define "kvd_glibc $glibc" \
-  --define "kvd_tree $UNPACKED" --define "kvd_checks $SOURCE/tools/packaging/check_members.sh" \
+  --define "kvd_tree $UNPACKED" --define "kvd_restarts $SOURCE/tools/packaging/restart_members.sh" \
   "$SOURCE/tools/packaging/kvd.spec" >/dev/null
 cp "$WORK"/RPMS/*/*.rpm "$OUTPUT"
 write_checksums

@@ -12,8 +12,8 @@ fail() {
   exit 1
 }
 
-# shellcheck source=tools/packaging/check_members.sh
-. ./check_members.sh
+# shellcheck source=tools/packaging/restart_members.sh
+. ./restart_members.sh
 
 systemd_runs() { [[ -d /run/systemd/system ]]; }
 
@@ -53,7 +53,6 @@ install_kvd() {
   [[ ! -e /usr/bin/kvd ]] || fail "a package of kvd is installed; upgrade it, or remove it first"
   command -v systemd-sysusers >/dev/null || fail "this system has no systemd; the programs in $PWD also run without installation"
   bin/kvd --version >/dev/null || fail "the programs do not run here; nothing was installed"
-  ! systemd_runs || check_members "$PWD/bin/kvd" || fail "nothing was installed or upgraded"
   [[ -e $MANIFEST ]] || install_default /etc/kvd/kvd.conf
   install_default /etc/default/kvd-backup
   copy_files
@@ -61,9 +60,9 @@ install_kvd() {
   systemd-tmpfiles --create $PREFIX/lib/tmpfiles.d/kvd.conf
   if systemd_runs; then
     systemctl daemon-reload
-    # A start waits for a majority of the members, some of which may be down. After a minute, it continues in the background.
-    timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-backup.timer || (($? == 124)) ||
-      fail "kvd was upgraded, but a service has not started again; see: journalctl -u 'kvd*'"
+    restart_members $PREFIX/bin/kvd systemctl || fail "the new files are installed, but the upgrade is not complete"
+    timeout 60 systemctl try-restart kvd-archive.service kvd-backup.timer || (($? == 124)) ||
+      fail "kvd was upgraded, but the backup service has not started again; see: journalctl -u kvd-archive"
   fi
   echo "kvd is installed in $PREFIX, and its guides in $PREFIX/share/doc/kvd."
   systemctl --quiet is-active kvd 2>/dev/null || echo "Check /etc/kvd/kvd.conf, and then run: systemctl enable --now kvd"

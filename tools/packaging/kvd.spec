@@ -18,7 +18,7 @@ License: Apache-2.0
 AutoReqProv: no
 Requires: glibc >= %{kvd_glibc}
 Requires(post): coreutils, systemd
-Requires(posttrans): coreutils, findutils, grep, sed
+Requires(posttrans): coreutils, sed
 
 %description
 kvd is a key-value store for configuration and coordination. It replicates
@@ -57,13 +57,12 @@ fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 
 %posttrans
-%include %{kvd_checks}
-# Restarts only what runs. A start waits for a majority of the members; after a minute, it continues in the background.
+%include %{kvd_restarts}
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
-  check_members /usr/bin/kvd || exit 1
-  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-backup.timer || [ $? = 124 ] ||
-    echo "kvd: a service has not started again; see: journalctl -u 'kvd*'" >&2
+  restart_members /usr/bin/kvd systemctl || exit 1
+  timeout 60 systemctl try-restart kvd-archive.service kvd-backup.timer || [ $? = 124 ] ||
+    echo "kvd: the backup service has not started again; see: journalctl -u kvd-archive" >&2
 fi
 
 %files

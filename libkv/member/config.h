@@ -81,6 +81,9 @@ struct Config {
   bool verify_peer_hosts = true;
   /// Admits peers whose keys are unknown, and allows http URLs for clients although certificates are set.
   bool trusted_network = false;
+  /// If not empty, the member serves clients only if they need a login. It fails with this text once it has
+  /// caught up with a cluster that needs none.
+  std::string error_without_login;
   /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls, by default in
   /// its data directory. It never replaces a certificate that a CA has signed.
   bool creates_client_certificate = false;

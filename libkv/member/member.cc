@@ -288,6 +288,10 @@ void RunningMember::report_repairs() {
 raft::Result<void> RunningMember::serve_clients_if_due() {
   if (serving_ && !has_logged_ready_ && participant_->published()) log_serving();
   if (serving_ || !participant_->may_serve()) return {};
+  if (!config_.error_without_login.empty() && !server().auth_enabled()) {
+    if (!participant_->published()) return {};
+    return raft::fail(raft::ErrorCode::kInvalidArgument, config_.name, config_.error_without_login);
+  }
   const bool is_first = !std::exchange(accepts_clients_, true);
   if (is_first) client_servers_->serve_clients();
   if (!server().has_state()) {

@@ -32,8 +32,6 @@ struct CheckedConfig {
   /// Options that were set but have no effect. They are logged once.
   std::vector<std::string> warnings;
   std::vector<std::string> logged_by_member;  ///< those of the warnings that come from libkv
-  /// The settings that ask for a login, if only the running member can tell whether its cluster needs one.
-  std::vector<std::string> unconfirmed_login;
 };
 
 /// Parses the settings, and applies kv::member::apply_rules().

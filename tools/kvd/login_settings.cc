@@ -1,20 +1,14 @@
 #include "tools/kvd/login_settings.h"
 
-#include <leveldb/env.h>
-
 #include <algorithm>
 #include <initializer_list>
 #include <optional>
 #include <string_view>
 
-#include "libkv/auth/auth_rows.h"
-#include "libkv/machine/states/state_directory.h"
-#include "libkv/mvcc/rows/record.h"
-#include "libkv/mvcc/storage/database.h"
+#include "libkv/member/settings/preflight.h"
 #include "libraft/base/edit_distance.h"
 #include "libraft/base/format.h"
 #include "libraft/base/text.h"
-#include "libraft/disk/member_env.h"
 
 namespace tools::kvd {
 namespace {
@@ -51,23 +45,12 @@ bool asks_for_login(std::string name, const std::string& value) {
          is_one_of(answer, {"0", "f", "false", "n", "no", "off"});
 }
 
-/// Returns whether the stored state has authentication enabled, or nothing if this member has no state of its
-/// cluster yet. The member may be running.
-raft::Result<std::optional<bool>> read_stored_login(const kv::DataDirectory& directory) {
-  if (!directory.is_in_use() || directory.is_moving()) return std::nullopt;
-  const auto env = raft::make_checking_env();
-  ASSIGN_OR_RETURN(const auto installed, kv::state_directories(*env, directory.states()));
-  if (installed.empty()) return std::nullopt;
-  const std::string path = kv::state_path(directory.states(), installed.back());
-  ASSIGN_OR_RETURN(const auto database, kv::Database::open(env.get(), path, kv::Database::Access::kRead));
-  ASSIGN_OR_RETURN(const auto row, database->get(kv::kAuthStateKey));
-  if (row) {
-    ASSIGN_OR_RETURN(const kv::AuthState state, kv::decode_auth_state(*row));
-    return state.enabled;
-  }
-  // A cluster sets its command version before it serves clients.
-  ASSIGN_OR_RETURN(const auto version, database->get(kv::kCommandVersionKey));
-  return version ? std::optional(false) : std::nullopt;
+std::string missing_login_error(const std::vector<std::string>& settings) {
+  return raft::formatted(
+      "the settings ask for a login ({}), but this store would serve clients without one, because kvd takes "
+      "no password from them. "
+      "Remove these settings, start kvd, and run:\n  kvctl user add root && kvctl auth enable",
+      raft::joined(settings, ", "));
 }
 
 }  // namespace
@@ -94,25 +77,17 @@ std::vector<std::string> find_login_settings(std::span<const std::string> enviro
   return found;
 }
 
-std::string missing_login_error(const std::vector<std::string>& settings) {
-  return raft::formatted(
-      "the settings ask for a login ({}), but this store would serve clients without one: kvd takes no "
-      "password "
-      "from them. Remove these settings, start kvd, and run:\n  kvctl user add root && kvctl auth enable",
-      raft::joined(settings, ", "));
-}
-
 void check_login(const std::vector<std::string>& settings, CheckedConfig& checked) {
   if (settings.empty()) return;
   const Config& config = checked.config;
   const kv::DataDirectory directory = config.directory().resolved();
   // A member replaces a state that it cannot read.
-  std::optional<bool> has_login = read_stored_login(directory).value_or(std::nullopt);
+  std::optional<bool> has_login = kv::member::read_stored_login(directory).value_or(std::nullopt);
   if (directory.state() == kv::DataDirectory::State::kEmpty && !directory.is_moving() && !config.joins &&
       config.initial_cluster.size() <= 1)
     has_login = false;
   if (!has_login.has_value()) {
-    checked.unconfirmed_login = settings;
+    checked.config.error_without_login = missing_login_error(settings);
     checked.warnings.push_back(
         raft::formatted("the settings ask for a login ({}); this member will stop if its cluster needs none",
                         raft::joined(settings, ", ")));

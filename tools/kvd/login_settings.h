@@ -15,11 +15,8 @@ namespace tools::kvd {
 std::vector<std::string> find_login_settings(std::span<const std::string> environment,
                                              const FileRemarks& of_file);
 
-/// Returns the error for these settings in a store without a login.
-std::string missing_login_error(const std::vector<std::string>& settings);
-
-/// If there are such settings, adds that error if this member's files show that the store needs no login, or
-/// if it bootstraps a cluster alone. If only its peers can tell, sets `checked.unconfirmed_login` instead.
+/// If there are such settings, adds an error if this member's files show that the store needs no login, or if
+/// it bootstraps a cluster alone. If only its peers can tell, sets Config::error_without_login instead.
 void check_login(const std::vector<std::string>& settings, CheckedConfig& checked);
 
 }  // namespace tools::kvd

@@ -22,7 +22,6 @@
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
 #include "libkv/member/recovery.h"
-#include "libkv/server/server.h"
 #include "libkv/version/version.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/escape.h"
@@ -40,7 +39,6 @@
 #include "tools/kvd/etcd_exit.h"
 #include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/log.h"
-#include "tools/kvd/login_settings.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/options.h"
@@ -49,6 +47,8 @@
 
 #ifndef KVD_SANITIZED
 #include <mimalloc.h>
+
+#include "tools/kvd/login_settings.h"
 #endif
 
 namespace tools::kvd {
@@ -202,7 +202,6 @@ struct Process {
   Settings settings;                   ///< in effect
   Log log;
   ServiceNotifier notifier;
-  std::vector<std::string> unconfirmed_login;  ///< see CheckedConfig
 };
 
 void announce_stop(int signal, const Process& process) {
@@ -289,23 +288,10 @@ void reload(Process& process) {
   process.notifier.reloaded();
 }
 
-/// Returns true if a setting asks for a login, and the member has caught up with a cluster that needs none.
-/// Once it has seen a login, `auth disable` does not stop it.
-bool lacks_login(Member& node, Process& process) {
-  if (process.unconfirmed_login.empty() || !node.ready()) return false;
-  if (node.server().auth_enabled()) process.unconfirmed_login.clear();
-  return !process.unconfirmed_login.empty();
-}
-
 /// Runs until a signal ends the process. Returns an exit code if the disk fails or the member is removed, and
 /// nothing if the node must be started again.
 std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
   for (;;) {
-    if (lacks_login(*node, process)) {
-      node->stop(milliseconds(0));
-      process.log.flush();
-      return print_error(missing_login_error(process.unconfirmed_login), kExitConfig);
-    }
     node->wait(process.notifier.time_to_report(Clock::now()), signal_descriptor());
     const auto signal = take_signal();
     if (const auto running = node->tick(); !running) {
@@ -327,7 +313,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
       node.reset();
       return std::nullopt;
     }
-    if (!lacks_login(*node, process)) process.notifier.report(*node, Clock::now());
+    process.notifier.report(*node, Clock::now());
   }
 }
 
@@ -343,8 +329,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                               .send_to_journal = find_journal(),
                               .outputs = checked.config.log_outputs,
                               .rotation = checked.config.log_rotation}),
-                  .notifier = make_service_notifier(),
-                  .unconfirmed_login = checked.unconfirmed_login};
+                  .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings) {
     if (std::ranges::count(checked.logged_by_member, warning) == 0)

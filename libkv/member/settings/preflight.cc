@@ -146,8 +146,22 @@ std::optional<StartObstacle> check_directory_options(const DataDirectory& direct
   return StartObstacle{ObstacleKind::kWrongContent, refusal->error()};
 }
 
-/// Returns whether authentication is enabled in the data of kvd or of etcd, either of which may be running.
-raft::Result<bool> has_stored_login(const DataDirectory& directory, bool moves) {
+/// Reads the data only if the result depends on it.
+std::optional<StartObstacle> check_access(const Config& config, bool moves) {
+  const DataDirectory directory = config.directory();
+  const bool is_new =
+      !config.joins && directory.state() == DataDirectory::State::kEmpty && !moves && !directory.is_moving();
+  const auto checked = check_ports_protect(config, false, is_new);
+  if (!checked && check_ports_protect(config, true, is_new) && config.environment.disk == nullptr &&
+      read_stored_login(directory.resolved(), moves).value_or(std::nullopt).value_or(false))
+    return std::nullopt;
+  if (checked) return std::nullopt;
+  return StartObstacle{ObstacleKind::kWrongContent, checked.error()};
+}
+
+}  // namespace
+
+raft::Result<std::optional<bool>> read_stored_login(const DataDirectory& directory, bool moves) {
   const move::MoveFiles of_move(directory);
   if ((moves || directory.is_moving()) && directory.has_etcd_database()) {
     ASSIGN_OR_RETURN(const auto of_etcd,
@@ -159,32 +173,22 @@ raft::Result<bool> has_stored_login(const DataDirectory& directory, bool moves) 
     }));
     return is_enabled;
   }
+  if (!directory.is_in_use() && !directory.is_moving()) return std::nullopt;
   const auto env = raft::make_checking_env();
   const std::string states = directory.is_moving() ? of_move.converted() : directory.states();
   ASSIGN_OR_RETURN(const auto installed, state_directories(*env, states));
-  if (installed.empty()) return false;
+  if (installed.empty()) return std::nullopt;
   ASSIGN_OR_RETURN(const auto database,
                    Database::open(env.get(), state_path(states, installed.back()), Database::Access::kRead));
   ASSIGN_OR_RETURN(const auto row, database->get(kAuthStateKey));
-  if (!row) return false;
+  if (!row) {
+    // A cluster sets its command version before it serves clients.
+    ASSIGN_OR_RETURN(const auto version, database->get(kCommandVersionKey));
+    return version ? std::optional(false) : std::nullopt;
+  }
   ASSIGN_OR_RETURN(const AuthState state, decode_auth_state(*row));
   return state.enabled;
 }
-
-/// Reads the data only if the result depends on it.
-std::optional<StartObstacle> check_access(const Config& config, bool moves) {
-  const DataDirectory directory = config.directory();
-  const bool is_new =
-      !config.joins && directory.state() == DataDirectory::State::kEmpty && !moves && !directory.is_moving();
-  const auto checked = check_ports_protect(config, false, is_new);
-  if (!checked && check_ports_protect(config, true, is_new) && config.environment.disk == nullptr &&
-      has_stored_login(directory.resolved(), moves).value_or(false))
-    return std::nullopt;
-  if (checked) return std::nullopt;
-  return StartObstacle{ObstacleKind::kWrongContent, checked.error()};
-}
-
-}  // namespace
 
 std::optional<std::string> lack_of_open_files() {
   const std::size_t files = raft::open_files_limit().now;

@@ -25,6 +25,11 @@ std::optional<std::string> lack_of_open_files();
 /// passed apply_rules().
 KV_EXPORT std::optional<StartObstacle> find_obstacle(const Config& config, bool moves = false);
 
+/// Returns whether authentication is enabled in the data of kvd, or in that of etcd if this member `moves`.
+/// Either may be running. Returns nothing if the member has no state of its cluster yet.
+KV_EXPORT raft::Result<std::optional<bool>> read_stored_login(const DataDirectory& directory,
+                                                              bool moves = false);
+
 /// Looks for a file that this user may not access, to explain a start that has failed with kIo. It also
 /// checks files that a member would not open.
 KV_EXPORT std::optional<StartObstacle> find_inaccessible_file(const DataDirectory& directory);

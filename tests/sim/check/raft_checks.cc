@@ -230,8 +230,11 @@ void RaftChecks::check_commit(NodeId node, const CoreState& before, const raft::
     if (index > highest_committed()) {
       check_new_commit(node, before, core, {index, *term});
     } else if (committed_[index.value()].term != *term) {
-      fail(node, "commits " + text({index, *term}) + ", but the committed entry is " +
-                     text({index, committed_[index.value()].term}));
+      const std::string what = "commits " + text({index, *term}) + ", but the committed entry is " +
+                               text({index, committed_[index.value()].term});
+      // A deposed leader may count an acknowledgement that was under way when its sender forgot the entry.
+      const bool is_deposed = before.status.term < committed_[index.value()].leader;
+      is_deposed && *term <= before.status.term ? break_promise(node, what) : fail(node, what);
     }
   }
 }

@@ -107,6 +107,10 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   page.gauge("kvd_log_copied",
              "Whether this member's files were copied, and it has not caught up with a leader since: 1 or 0.",
              status.is_copy);
+  page.gauge("kvd_log_reverted",
+             "Whether a peer has proven that these files are an old copy, and this member has not caught up "
+             "since: 1 or 0.",
+             status.is_reverted);
   page.gauge("kvd_state_diverged",
              "Whether this member's state has diverged from that of a majority: 1 or 0.", status.diverged);
   page.gauge("kvd_state_verified_index",

@@ -43,6 +43,9 @@ raft::Wording wording_of(const std::string& name, const std::string& own_urls) {
           .after_removal = "run kvctl member add and use an empty --data-dir",
           .after_lost_history =
               "read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)",
+          .after_lost_voter =
+              "stop all members, and run kvd recover on the one with the newest log; see MAJORITY LOST in "
+              "kvd-recovery(7)",
           .import_source = "etcd",
           .to_import = "run kvd move",
           .after_earlier_import =

@@ -232,7 +232,8 @@ raft::Result<raft::RunningReplica*> KvParticipant::start_replica() {
                            .transport = &transport(),
                            .waiter = &transport(),
                            .state_sources = repairs().state_sources(),
-                           .copy_caught_up = on_copy_caught_up()};
+                           .copy_caught_up = on_copy_caught_up(),
+                           .sole_voter_wait = sole_voter_wait()};
   adjust_.server(options, parts);
   ReplicaServerEvents events{.failed = [this](const raft::Error& error) { on_failure(error); },
                              .diverged =
@@ -359,7 +360,9 @@ bool KvParticipant::may_serve() const {
   const bool has_peers = server_->members().size() > 1;
   if (status.applied < log.commit) return false;
   if (was_diverged_ && has_peers && !status.diverged && status.agreed_index == raft::Index()) return false;
-  const bool is_complete = status.applied >= log.last || has_peers;
+  if (status.is_reverted && !has_peers) return false;
+  const bool awaits_callers = sole_voter_wait() > std::chrono::milliseconds() && !status.leader;
+  const bool is_complete = (status.applied >= log.last && !awaits_callers) || has_peers;
   return (is_complete && published() && !awaits_first_version()) ||
          config_.environment.now() >= serve_deadline_;
 }
@@ -412,7 +415,8 @@ std::string KvParticipant::election_line() const {
   });
   if (voters == 0) return "waiting for the leader of the cluster to connect";
   std::string awaited = connected > voters / 2 ? "the election of a leader" : "a majority of the members";
-  if (is_copy() && connected < voters) awaited = "all members, because the files of this one were copied";
+  if (server_->status().is_copy && connected < voters)
+    awaited = "all members, because the files of this one were copied";
   return "waiting for " + awaited + ": " + std::to_string(connected) + " of " + std::to_string(voters) +
          " connected";
 }

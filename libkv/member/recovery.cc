@@ -281,6 +281,9 @@ raft::Result<bool> carry_out_order(const DataDirectory& directory, const Recover
                 "lacks the result of an interrupted recovery; put back the database that was here");
   }
   RETURN_IF_ERROR(log->truncate_prefix(order->base));
+  if (log->initial_state().stored != raft::StoredProgress())  // it was about the old cluster
+    RETURN_IF_ERROR(
+        log->append({.commit = order->base.index, .commit_alone = true, .stored = raft::StoredProgress()}));
   // With an old state beside it, a start with a copy of the old log would delete the new one.
   for (const raft::Index index : installed) {
     if (index < order->base.index) RETURN_IF_ERROR(kv::remove_database(env, kv::state_path(states, index)));
@@ -319,7 +322,8 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
 
   const auto env = directory.files().member_env({directory.states(), directory.log()}, nullptr);
   ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, {applied, "", options.disk}, old));
-  if (is_only_member(*state.machine, raft::NodeId(old.member))) {
+  // A reverted member only seems to be alone, and needs a new cluster to serve again.
+  if (is_only_member(*state.machine, raft::NodeId(old.member)) && !state.log.stored.forgotten) {
     RETURN_IF_ERROR(forget_name(directory));
     return std::optional<Recovery>();
   }

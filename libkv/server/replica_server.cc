@@ -234,6 +234,7 @@ class ReplicaServerImpl final : public ReplicaServer,
   bool was_removed(raft::NodeId id) const override { return machine().was_removed(id); }
   bool has_data() const override { return local_view().revision() > 1; }
   bool has_applied_all() const override { return driver_->backlog() == 0; }
+  raft::CoreStatus core_status() const override { return driver_->status(); }
   bool request_check(std::uint64_t nonce) override {
     if (damage_.request_check(nonce)) return true;
     if (parts_.runner != nullptr) static_cast<void>(damage_.check());  // the monitor has no thread then
@@ -402,7 +403,8 @@ raft::Result<void> ReplicaServerImpl::start() {
       .log_room = options_.log_room,
       .state_sources = parts_.state_sources,
       .shares_steps = true,
-      .copy_caught_up = is_copy_ ? std::function(on_caught_up) : nullptr};
+      .copy_caught_up = is_copy_ ? std::function(on_caught_up) : nullptr,
+      .sole_voter_wait = parts_.sole_voter_wait};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);
@@ -557,7 +559,8 @@ ServerStatus ReplicaServerImpl::status() const {
   status.applied = driver_->applied();
   status.learner = is_learner();
   status.diverged = has_diverged();
-  status.is_copy = is_copy_;
+  status.is_copy = is_copy_ || core.is_reverted;
+  status.is_reverted = core.is_reverted;
   status.agreed_index = divergence_.agreed_index();
   status.command_version = machine().command_version();
   status.proposals_committed = core.commit.value();

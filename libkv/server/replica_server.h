@@ -92,6 +92,7 @@ struct ReplicaServerParts {
   ServerRunner* runner = nullptr;                  ///< only in the simulator
   std::vector<raft::NodeId> state_sources = {};    ///< see raft::DriverParts
   std::function<void()> copy_caught_up = nullptr;  ///< see raft::DriverParts
+  std::chrono::milliseconds sole_voter_wait = {};  ///< see raft::DriverParts
 };
 
 /// Notifications for the owner of the server. They must not block.

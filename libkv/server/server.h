@@ -145,6 +145,7 @@ struct ServerStatus {
       0;                     ///< the command version of the cluster (libkv/machine/command_version.h)
   bool diverged = false;     ///< the state of this member has diverged from that of a majority
   bool is_copy = false;      ///< its log was copied, and has not caught up yet (libraft/core/copied_log.h)
+  bool is_reverted = false;  ///< see raft::CoreStatus
   raft::Index agreed_index;  ///< the last entry after which a majority had the same state as this member
   std::uint64_t leader_changes = 0;
   std::uint64_t heartbeats_late = 0;  ///< while this member was the leader

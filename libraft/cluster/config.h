@@ -49,6 +49,7 @@ struct Wording {
   std::string cluster_option;
   std::string after_removal;
   std::string after_lost_history;
+  std::string after_lost_voter;  ///< for which a reverted member waits
   // For a cluster that takes over the data of another system (ImportedLog).
   std::string import_source;
   std::string to_import;

@@ -10,6 +10,7 @@
 #include "libraft/base/log_event.h"
 #include "libraft/core/membership.h"
 #include "libraft/core/message.h"
+#include "libraft/core/status.h"
 #include "libraft/export.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -62,6 +63,7 @@ class RAFT_EXPORT RunningReplica : public ClusterContext {
   [[nodiscard]] virtual bool has_data() const = 0;
   /// Whether all entries are applied that this member knows to be committed.
   [[nodiscard]] virtual bool has_applied_all() const = 0;
+  [[nodiscard]] virtual CoreStatus core_status() const = 0;
   /// Begins a check of the member's files unless there is one for `nonce`. Returns whether that is complete.
   virtual bool request_check(std::uint64_t nonce) = 0;
 };

@@ -15,6 +15,7 @@ kvd_module(raft_core
     options.cc
     priority.cc
     progress.cc
+    reverts.cc
     shared_state.cc
     term_starts.cc
   LINKS raft_base)

@@ -11,6 +11,12 @@ bool may_elect(const SharedState& shared, Term term, EntryId last) {
   return !shared.copied || shared.copied->may_elect(shared.membership(), shared.self, term, last);
 }
 
+/// With more than three voters, neither a reverted voter nor the candidate may know of the revert. The
+/// candidate then learns of it from the responses to its pre-vote, and passes it on when it asks for votes.
+VoteReply vote_reply(const SharedState& shared, Term term, bool pre_vote, bool granted) {
+  return {.term = term, .pre_vote = pre_vote, .granted = granted, .stored = shared.stored.voters};
+}
+
 /// Returns the next role if the votes received so far decide the election.
 RoleChange count_votes(Candidate& candidate, SharedState& shared) {
   const auto voted = [&](NodeId id, bool wanted) {
@@ -44,9 +50,10 @@ Role campaign(SharedState& shared, Campaign kind) {
   const Term requested_term = candidate.pre_vote ? shared.term().next() : shared.term();
   for (NodeId peer : shared.membership().peers_of(shared.self)) {
     if (!shared.membership().is_voter(peer)) continue;
-    shared.send(
-        peer, RequestVote{requested_term, candidate.pre_vote, kind == Campaign::kTransfer, shared.log.last()},
-        When::kDurable);
+    shared.send(peer,
+                RequestVote{requested_term, candidate.pre_vote, kind == Campaign::kTransfer,
+                            shared.log.last(), shared.stored.voters},
+                When::kDurable);
   }
   RoleChange decided = count_votes(candidate, shared);
   return decided ? std::move(*decided) : Role(std::move(candidate));
@@ -68,16 +75,17 @@ RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const
 
 RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader) {
   const bool may_vote = !sticks_to_leader || request.transfer || !shared.options.check_quorum;
-  if (shared.copied) shared.copied->on_vote_request(shared.membership(), from, request);
-  const bool is_up_to_date =
-      is_log_up_to_date(request.last, shared.log.last()) && may_elect(shared, request.term, request.last);
+  if (shared.copied) shared.copied->on_vote_request(from, request);
+  const bool is_up_to_date = is_log_up_to_date(request.last, shared.log.last()) &&
+                             may_elect(shared, request.term, request.last) &&
+                             (!shared.copied || shared.copied->has_heard_from(request.stored, shared.self));
   if (request.pre_vote) {
     const bool granted = may_vote && is_up_to_date && request.term > shared.term();
-    shared.send(from, VoteReply{granted ? request.term : shared.term(), true, granted}, When::kNow);
+    shared.send(from, vote_reply(shared, granted ? request.term : shared.term(), true, granted), When::kNow);
     return std::nullopt;
   }
   if (request.term < shared.term()) {
-    shared.send(from, VoteReply{shared.term(), false, false}, When::kNow);
+    shared.send(from, vote_reply(shared, shared.term(), false, false), When::kNow);
     return std::nullopt;
   }
   // Ignore a newer term that would only replace a working leader (thesis 6.2).
@@ -93,7 +101,7 @@ RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& requ
     shared.vote_for(from);
     if (!next) next = make_follower(shared, std::nullopt);
   }
-  shared.send(from, VoteReply{shared.term(), false, granted}, When::kDurable);
+  shared.send(from, vote_reply(shared, shared.term(), false, granted), When::kDurable);
   return next;
 }
 

@@ -1,5 +1,5 @@
-// The rules for a member whose log was copied, and may therefore lack entries that the member has
-// acknowledged, and votes that it has given.
+// The rules for a member whose log was copied or reverted (reverts.h), and may therefore lack entries that
+// the member has acknowledged, and votes that it has given.
 //
 // Whatever it has forgotten, another voter still has: the leader that sent the entry, or the candidate that
 // got the vote. Without a leader, every voter soon asks for votes, and so shows its last entry and its term.
@@ -12,8 +12,8 @@
 // these entries too. The member asks for one only after it has accepted a message of the leader, which shows
 // that it has all entries whose acknowledgements that leader still counts.
 //
-// Two cases are beyond these rules: a voter that the copy does not know and that is down, and a deposed
-// leader whose process was frozen, and which the copy therefore still takes for the leader.
+// Two cases are beyond these rules: a voter that is down and that neither the copy nor the candidate knows,
+// and a deposed leader whose process was frozen, and which the copy therefore still takes for the leader.
 #pragma once
 
 #include <cstdint>
@@ -34,10 +34,12 @@ class CopiedLog {
   /// `first_read_id` must be random, so that no response to another request is taken for one of these.
   explicit CopiedLog(std::uint64_t first_read_id) : first_read_id_(first_read_id) {}
 
-  /// The log of a sender that `members` lacks counts too: it may have become a voter after the copy was made.
-  void on_vote_request(const Membership& members, NodeId from, const RequestVote& request);
+  /// The log of an unknown sender counts too: it may have become a voter after the copy was made.
+  void on_vote_request(NodeId from, const RequestVote& request);
   /// Whether a candidate whose log ends with `last` may lead `term` with the help of `self`.
   [[nodiscard]] bool may_elect(const Membership& members, NodeId self, Term term, EntryId last) const;
+  /// The voters that a candidate names must be heard too, because they may have been added since the copy.
+  [[nodiscard]] bool has_heard_from(const std::vector<StoredEntry>& voters, NodeId self) const;
 
   /// Returns the ID for a ReadIndexRequest, at most once in `interval` ticks.
   std::optional<std::uint64_t> next_read(std::uint64_t tick, std::uint32_t interval);

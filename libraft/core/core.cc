@@ -5,6 +5,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
+#include "libraft/core/reverts.h"
 #include "libraft/core/term_starts.h"
 
 namespace raft {
@@ -25,6 +26,10 @@ void fail_local_reads(std::vector<PendingRead>& reads, std::vector<std::uint64_t
   }
 }
 
+bool has_caught_up(const SharedState& shared) {
+  return shared.copied->has_caught_up(std::min(shared.commit, shared.durable)) && !lacks_stored_entry(shared);
+}
+
 }  // namespace
 
 Core::Core(CoreStart start) : shared_(std::move(start)) {
@@ -41,11 +46,8 @@ Effects Core::step(std::vector<Event> events) {
   for (Event& event : events) handle(std::move(event));
   if (auto* leader = std::get_if<Leader>(&role_)) change_role(flush(*leader, shared_));
   if (const auto* follower = std::get_if<Follower>(&role_)) commit_announced(*follower, shared_);
-  if (shared_.copied && (std::holds_alternative<Leader>(role_) ||
-                         shared_.copied->has_caught_up(std::min(shared_.commit, shared_.durable)))) {
-    shared_.copied.reset();
-    shared_.out.has_copy_caught_up = true;
-  }
+  if (shared_.copied && (std::holds_alternative<Leader>(role_) || has_caught_up(shared_)))
+    shared_.mark_as_caught_up();
   Effects effects = shared_.finish_step();
   shared_.log.trim_cache(effects.apply, shared_.options.cache_bytes_max);
   return effects;
@@ -130,6 +132,8 @@ void Core::receive(NodeId from, Message&& message) {
   shared_.silence.heard(from, shared_.tick);
   const Term term = term_of(message);
   if (term > shared_.term() && term - shared_.term() > kTermStepMax) return approach_term_of(message);
+  change_role(check_for_revert(role_, shared_, from, message));
+  if (shared_.out.lost_history) return;
   auto* const leader = std::get_if<Leader>(&role_);
   auto* const follower = std::get_if<Follower>(&role_);
   std::visit(
@@ -176,6 +180,16 @@ void Core::receive(NodeId from, Message&& message) {
 }
 
 void Core::receive_append(NodeId from, AppendEntries&& append) {
+  const auto leader = status().leader;
+  const bool knows_other_leader = leader && leader != from;
+  const bool is_second_of_term = knows_other_leader && append.term == shared_.term();
+  if (is_second_of_term ||
+      is_from_outdated_sole_voter(shared_, append, knows_other_leader && sticks_to_leader())) {
+    // A follower may only have missed that its leader has left, so it blames nobody.
+    if (is_second_of_term || leader == shared_.self)
+      shared_.out.second_leader = {.id = from, .term = append.term};
+    return;
+  }
   shared_.false_alarms.leader_is_alive(append.term, append.term < shared_.term(), shared_.tick);
   if (append.term < shared_.term()) {
     // The sender is no longer the leader. The response tells it the current term, even if this member could
@@ -186,11 +200,7 @@ void Core::receive_append(NodeId from, AppendEntries&& append) {
     return;
   }
   const bool is_new_term = append.term > shared_.term();
-  if (is_new_term) {
-    shared_.enter_term(append.term);
-  } else if (const auto leader = status().leader; leader && leader != from) {
-    return;  // a second leader in the same term cannot exist: ignore it
-  }
+  if (is_new_term) shared_.enter_term(append.term);
   // In a new term, the same leader counts its read rounds from 0 again.
   const auto* follower = std::get_if<Follower>(&role_);
   if (is_new_term || follower == nullptr || follower->leader != from) {
@@ -279,7 +289,8 @@ CoreStatus Core::status() const {
                     .commit = shared_.commit,
                     .durable = shared_.durable,
                     .last = shared_.log.last(),
-                    .base = shared_.log.base().index};
+                    .base = shared_.log.base().index,
+                    .is_reverted = shared_.stored.forgotten.has_value()};
   if (const auto* follower = std::get_if<Follower>(&role_)) {
     status.leader = follower->leader;
   } else if (const auto* candidate = std::get_if<Candidate>(&role_)) {

@@ -25,6 +25,7 @@ struct Persist {
   Index commit;
   std::vector<TermStart> term_starts =
       {};  ///< with `base`: those up to it, to be kept in place of the entries
+  std::optional<StoredProgress> stored = {};  ///< if it has changed
 };
 
 /// Send `message` as soon as Persist number `after` is durable, or at once if `after` is 0
@@ -69,6 +70,17 @@ struct LostHistory {
   NodeId leader;
   Index first;  ///< the leader lacks this entry; it may lack earlier ones as well
   Index last;   ///< the commit index of this member
+  /// This member has led as the only voter on an old log, while the cluster had others. `leader` is one of
+  /// those, and `first` is not known.
+  bool was_sole_voter = false;
+};
+
+/// Another member acts as the leader, although it cannot be. Its messages are ignored.
+struct SecondLeader {
+  NodeId id;
+  Term term;
+
+  bool operator==(const SecondLeader&) const = default;
 };
 
 /// All actions that one step requests.
@@ -96,6 +108,7 @@ struct Effects {
   std::optional<LostHistory> lost_history;
   /// The log was a copy, and now has everything that this member may have acknowledged (copied_log.h).
   bool has_copy_caught_up = false;
+  std::optional<SecondLeader> second_leader;  ///< to be reported to the administrator
 };
 
 }  // namespace raft

@@ -117,8 +117,8 @@ RoleChange on_tick(Follower& follower, SharedState& shared) {
   ++follower.elapsed_ticks;
   if (has_silent_leader(follower, shared)) return give_up_leader(*follower.leader, shared);
   // A voter gives its leader up by beginning an election.
-  if (follower.elapsed_ticks >= follower.timeout_ticks && !shared.membership().is_voter(shared.self))
-    follower.leader.reset();
+  const bool begins_elections = shared.membership().is_voter(shared.self) && !shared.is_outdated_sole_voter();
+  if (follower.elapsed_ticks >= follower.timeout_ticks && !begins_elections) follower.leader.reset();
   const bool alone = shared.membership().peers_of(shared.self).empty();
   const bool due =
       follower.elapsed_ticks >= follower.timeout_ticks + election_delay_ticks(shared, follower.leader) ||
@@ -195,6 +195,7 @@ void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntri
     if (const auto id = shared.copied->next_read(shared.tick, shared.options.heartbeat_ticks))
       shared.send(from, ReadIndexRequest{shared.term(), *id}, When::kAtOnce);
   }
+  if (!append.stored.empty()) shared.write_progress_if_idle();
   const Index committed_before = shared.commit;
   shared.commit_to(std::min(append.commit, match));
   const bool is_new_round = append.round > std::exchange(follower.newest_round, append.round);

@@ -112,6 +112,7 @@ void on_log_read(Leader& leader, SharedState& shared, LogReadResult&& read);
 /// Sends new entries or a probe to `peer`, within the limits for unacknowledged messages.
 void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round);
 /// Sends an AppendEntries message without entries. Its `previous` is the last entry that is known to match.
-void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round);
+void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round,
+                    std::vector<StoredEntry> stored = {});
 
 }  // namespace raft

@@ -3,6 +3,7 @@
 
 #include "libraft/core/handlers.h"
 #include "libraft/core/quorum.h"
+#include "libraft/core/reverts.h"
 
 namespace raft {
 namespace {
@@ -184,9 +185,11 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
   if (++leader.heartbeat_ticks >= shared.options.heartbeat_ticks || is_eager) {
     leader.heartbeat_ticks = 0;
     if (shared.options.lease_reads) begin_read_round(leader, shared);
+    record_stored_entries(leader, shared);
+    shared.write_progress_if_idle();
     for (auto& [peer, progress] : leader.peers) {
       progress.loss.is_due = true;
-      send_heartbeat(progress, shared, peer, leader.round);
+      send_heartbeat(progress, shared, peer, leader.round, shared.stored.voters);
     }
   }
   return std::nullopt;

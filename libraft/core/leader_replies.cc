@@ -3,6 +3,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
+#include "libraft/core/reverts.h"
 
 namespace raft {
 namespace {
@@ -22,7 +23,10 @@ void send_entries(Progress& progress, SharedState& shared, NodeId peer, std::vec
                        .previous = {previous, *previous_term},
                        .commit = shared.commit,
                        .round = round,
-                       .entries = std::move(entries)};
+                       .entries = std::move(entries),
+                       .is_sole_voter = shared.is_sole_voter()};
+  // A reverted peer must learn that before it has the entry that proves it.
+  if (!progress.is_replicating()) append.stored = shared.stored.voters;
   progress.commit.sent = progress.commit.after_entries = shared.commit;
   if (append.entries.empty()) {
     progress.on_probe_sent();
@@ -58,6 +62,7 @@ void on_acknowledged_entry_rejected(Leader& leader, Progress& progress, SharedSt
     return;
   }
   shared.out.lost_entries.push_back({.peer = peer, .acknowledged = progress.match(), .last = last});
+  record_stored_entries(leader, shared);
   progress.on_acknowledged_entries_lost(last.next());
   progress.loss.proof.reset();
   progress.loss.first_valid_round = leader.round + 1;
@@ -75,11 +80,14 @@ bool awaits_commit_of_unacknowledged(const Progress& progress, const SharedState
 
 }  // namespace
 
-void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round) {
+void send_heartbeat(Progress& progress, SharedState& shared, NodeId peer, std::uint64_t round,
+                    std::vector<StoredEntry> stored) {
   AppendEntries append{
       .term = shared.term(), .previous = {}, .commit = shared.commit, .round = round, .entries = {}};
   if (const auto term = shared.log.term_at(progress.match())) append.previous = {progress.match(), *term};
   append.may_overtake = true;
+  append.is_sole_voter = shared.is_sole_voter();
+  append.stored = std::move(stored);
   progress.commit.sent = std::min(shared.commit, progress.match());
   shared.send(peer, std::move(append), When::kNow);
 }

@@ -106,5 +106,7 @@ RAFT_EXPORT Result<Membership> decode_membership(std::string_view bytes);
 /// The maximum number of members in each list. It is far above any useful cluster size, and bounds how much
 /// memory is allocated for data from the disk or from the network.
 inline constexpr std::size_t kMembersMax = 1024;
+/// The voters of two joint configurations, the committed one and the newest, each with a StoredEntry.
+inline constexpr std::size_t kStoredEntriesMax = 4 * kMembersMax;
 
 }  // namespace raft

@@ -20,6 +20,9 @@ struct RequestVote {
   /// have a leader.
   bool transfer = false;
   EntryId last;  ///< the last entry in the candidate's log
+  /// How far the voters have stored committed entries, as far as the sender knows. If a transport leaves this
+  /// out of the three messages that have it, members do not notice reverted disks.
+  std::vector<StoredEntry> stored = {};
 
   bool operator==(const RequestVote&) const = default;
 };
@@ -30,6 +33,7 @@ struct VoteReply {
   Term term;  ///< the requested term if granted, otherwise the voter's term
   bool pre_vote = false;
   bool granted = false;
+  std::vector<StoredEntry> stored = {};  ///< see RequestVote
 
   bool operator==(const VoteReply&) const = default;
 };
@@ -45,6 +49,8 @@ struct AppendEntries {
   /// A heartbeat that does not depend on the entries in transit, and should not wait for them. Only for the
   /// sender's transport; it is not transmitted.
   bool may_overtake = false;
+  bool is_sole_voter = false;            ///< the leader's configuration has no other voter
+  std::vector<StoredEntry> stored = {};  ///< see RequestVote; only in periodic heartbeats and in probes
 };
 
 /// The response to AppendEntries.

@@ -39,6 +39,7 @@ SharedState::SharedState(CoreStart start)
       configurations(std::move(start.configurations)),
       log(std::move(start.log)),
       term_starts(std::move(start.term_starts)),
+      stored(std::move(start.stored)),
       durable(log.last().index),
       durable_max(durable),
       random(start.seed),
@@ -47,7 +48,8 @@ SharedState::SharedState(CoreStart start)
   RAFT_CHECK(log.base().index <= start.applied && start.applied <= log.last().index);
   RAFT_CHECK(log.last().term <= hard_state_.term);
   out.apply = start.applied;
-  if (start.is_copy) copied.emplace(random.next() >> 1U);
+  if (start.is_copy || stored.forgotten) copied.emplace(random.next() >> 1U);
+  if (is_sole_voter()) sits_out_until = start.sole_voter_wait_ticks;
   commit_to(std::max(start.applied, start.commit));
   // A member that has never taken part in the cluster cannot have confirmed a lease.
   if (options.lease_reads && term() > Term()) granted_lease_ticks = options.election_ticks;
@@ -153,6 +155,29 @@ void SharedState::restore(EntryId last, Configuration configuration, std::vector
   out.accepted_snapshot = last;
 }
 
+/// The mark is written no later than any entry that the member receives from now on. So no crash leaves a log
+/// that has got past the proof, but still lacks entries.
+void SharedState::mark_as_reverted(Index forgotten) {
+  if (!copied) copied.emplace(random.next() >> 1U);
+  if (stored.forgotten && (*stored.forgotten > log.last().index || *stored.forgotten >= forgotten)) return;
+  stored.forgotten = forgotten;
+  has_unwritten_progress = is_progress_due_ = true;
+}
+
+void SharedState::mark_as_caught_up() {
+  RAFT_CHECK(copied.has_value());
+  copied.reset();
+  out.has_copy_caught_up = true;
+  if (std::exchange(stored.forgotten, std::nullopt)) has_unwritten_progress = is_progress_due_ = true;
+}
+
+/// With the default timeouts, this comes before the driver would write the commit index, and replaces that
+/// write.
+void SharedState::write_progress_if_idle() {
+  if (has_unwritten_progress && !is_writing() && tick >= written_tick_ + (options.election_ticks / 2))
+    is_progress_due_ = true;
+}
+
 void SharedState::measure_delays() {
   silence.tick(2 * link_delay_ms);
   const std::uint32_t forget_ticks = 5 * options.election_ticks;
@@ -190,14 +215,17 @@ void SharedState::persisted(std::uint64_t sequence) {
 }
 
 Effects SharedState::finish_step() {
-  if (hard_state_dirty_ || unwritten_base_ || !unwritten_.empty()) {
+  const bool appends = std::exchange(is_progress_due_, false) || hard_state_dirty_ || !unwritten_.empty();
+  if (appends || unwritten_base_) {
     ++sequence_;
+    written_tick_ = tick;
     pending_writes_.push_back({sequence_, log.last().index});
     Persist persist{.sequence = sequence_,
                     .hard_state = std::nullopt,
                     .base = std::exchange(unwritten_base_, std::nullopt),
                     .entries = std::exchange(unwritten_, {}),
                     .commit = commit};
+    if (appends && std::exchange(has_unwritten_progress, false)) persist.stored = stored;
     if (persist.base) {
       persist.term_starts = term_starts_until(term_starts, persist.base->index);
       if (!persist.term_starts.empty()) {

@@ -94,6 +94,8 @@ struct CoreStart {
   bool lacks_state = false;       ///< see SharedState; `applied` is the base of the log then
   bool is_copy = false;           ///< see copied_log.h
   std::vector<TermStart> term_starts = {};
+  StoredProgress stored = {};
+  std::uint64_t sole_voter_wait_ticks = 0;  ///< see DriverParts::sole_voter_wait
 };
 
 struct SharedState {
@@ -106,8 +108,10 @@ struct SharedState {
   bool lacks_state;
   ConfigurationLog configurations;
   LogView log;
-  std::vector<TermStart> term_starts;  ///< of the log, and of the history before it
-  std::optional<CopiedLog> copied;     ///< set while the log may lack what this member has promised
+  std::vector<TermStart> term_starts;   ///< of the log, and of the history before it
+  std::optional<CopiedLog> copied;      ///< set while the log may lack what this member has promised
+  StoredProgress stored;                ///< see reverts.h
+  bool has_unwritten_progress = false;  ///< `stored` has changed since it was last part of a write
   Index commit;
   Index durable;  ///< the last entry that is known to be durable on this member
   /// The highest value that `durable` has had. A restart can lower the commit index, but never loses such an
@@ -126,7 +130,8 @@ struct SharedState {
   /// Set while there is no leader because of a hint that the last one has failed: the tick from which on this
   /// member may start an election, which is later than the hint if the leader may rely on a lease.
   std::optional<std::uint64_t> early_elections_from;
-  /// Before this tick, the member starts no election by itself (step_down_if_stalled).
+  /// Before this tick, the member starts no election by itself: see step_down_if_stalled() and
+  /// CoreStart::sole_voter_wait_ticks.
   std::uint64_t sits_out_until = 0;
   FalseAlarms false_alarms{options.election_ticks};
   SilenceDetector silence{options};
@@ -166,6 +171,11 @@ struct SharedState {
   void compact(Index upto);
   /// Replaces everything up to `last` with a snapshot, whose history has the terms `starts`.
   void restore(EntryId last, Configuration configuration, std::vector<TermStart> starts = {});
+  /// The log has lost the committed entry `forgotten`. From now on it counts as a copy, also after a restart.
+  void mark_as_reverted(Index forgotten);
+  void mark_as_caught_up();
+  /// Called at heartbeats. `stored` usually travels with the next write; this makes one if there is none.
+  void write_progress_if_idle();
   /// All writes up to `sequence` are durable.
   void persisted(std::uint64_t sequence);
   /// Called once at the end of a step. Numbers the step's write, determines for which write each message must
@@ -175,8 +185,16 @@ struct SharedState {
   /// Whether this member may become the leader. A member that is being removed still may until the removal is
   /// committed, because it may be the only one whose log contains the new configuration (thesis 4.2.2).
   [[nodiscard]] bool may_campaign() const {
-    if (lacks_state) return false;
+    if (lacks_state || is_outdated_sole_voter()) return false;
     return membership().is_voter(self) || configurations.at(commit).members.is_voter(self);
+  }
+  [[nodiscard]] bool is_sole_voter() const {
+    const Membership& members = membership();
+    return members.voters.size() == 1 && members.voters.front() == self && !members.joint();
+  }
+  /// Whether this member is only the sole voter because it has forgotten the others.
+  [[nodiscard]] bool is_outdated_sole_voter() const {
+    return stored.forgotten && log.last().index < *stored.forgotten && is_sole_voter();
   }
   /// Whether this member acts on hints that a peer has failed. Only a pre-vote prevents that a leader is
   /// replaced because it has lost a single link. Where connections keep being reset, the silence until they
@@ -217,6 +235,8 @@ struct SharedState {
 
   HardState hard_state_;
   bool hard_state_dirty_ = false;
+  bool is_progress_due_ = false;    // `stored` is worth a write of its own
+  std::uint64_t written_tick_ = 0;  // of the newest write
   std::optional<EntryId> unwritten_base_;
   std::vector<Entry> unwritten_;
   std::vector<QueuedMessage> queued_messages_;

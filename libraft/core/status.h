@@ -20,6 +20,8 @@ struct CoreStatus {
   Index durable;
   EntryId last;
   Index base;  ///< the entry before the first one in the log
+  /// A peer has seen this log further than it was at the start, and the member has not caught up since.
+  bool is_reverted = false;
   bool operator==(const CoreStatus&) const = default;
 };
 

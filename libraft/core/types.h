@@ -78,6 +78,25 @@ struct EntryId {
   bool operator==(const EntryId&) const = default;
 };
 
+/// The last committed entry that a voter is known to have stored. Unless its disk is reverted, its log is at
+/// least as up to date for ever (libraft/README.md#reverted-disks).
+struct StoredEntry {
+  NodeId voter;
+  EntryId entry;
+
+  bool operator==(const StoredEntry&) const = default;
+};
+
+/// What a member remembers about the logs of the voters, including its own.
+struct StoredProgress {
+  std::vector<StoredEntry> voters;
+  /// Set from when the member learns that its own log was reverted until it has caught up: an entry that was
+  /// committed, and that the log lacked.
+  std::optional<Index> forgotten;
+
+  bool operator==(const StoredProgress&) const = default;
+};
+
 /// Consecutive entries with the same term, starting at `first`. A list of TermRuns gives the term of every
 /// entry without reading the entries.
 struct TermRun {

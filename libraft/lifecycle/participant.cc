@@ -221,6 +221,9 @@ Result<Finding> Participant::open_and_run() {
     for (const MemberInfo& member : repairs_.record().members)
       replica_->membership().peers().add_urls(member.id, member.peer_urls);
   }
+  // Members that a sole voter has forgotten may not know its address, so it looks for them too.
+  if (sole_voter_wait() > std::chrono::milliseconds() && replica_->configuration().members.voters.size() == 1)
+    peers_->on_unknown_peer();
   is_running_ = true;
   RETURN_IF_ERROR(transport_->start_without_thread(
       [this](NodeId from, std::vector<Message> messages) { replica_->receive(from, std::move(messages)); },
@@ -246,8 +249,9 @@ void Participant::on_failure(const Error& error) {
 
 bool Participant::is_settled() const {
   const std::vector<MemberInfo> known = replica_->members();
-  return replica_->has_leader() && has_asked_leader_ && !is_copy_ && !peers_->is_looking_up() &&
-         !leaves_at_ && !repairs_.record().is_under_way && find_member(known, list_.self) != nullptr;
+  return replica_->has_leader() && has_asked_leader_ && !is_copy_ && !replica_->core_status().is_reverted &&
+         !peers_->is_looking_up() && !leaves_at_ && !repairs_.record().is_under_way &&
+         find_member(known, list_.self) != nullptr;
 }
 
 Result<void> Participant::open_peer_port() {
@@ -403,6 +407,7 @@ Result<Finding> Participant::keep_running() {
   }
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
   if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
+  warn_if_reverted();
   if (is_copy_) maintain_copy();
   complete_repair();
   const std::vector<MemberInfo> known = replica_->members();
@@ -477,6 +482,29 @@ std::function<void()> Participant::on_copy_caught_up() {
     has_copy_caught_up_ = true;
     wake();
   };
+}
+
+/// The others reconnect at least once in reconnect_delay_max. A cluster that this start has bootstrapped has
+/// no past.
+std::chrono::milliseconds Participant::sole_voter_wait() const {
+  const bool may_have_grown = is_copy_ || !peer_urls_in_settings(config_).empty();
+  if (!may_have_grown || config_.now() < probation_end_) return {};
+  return scaled(config_, 2 * config_.limits.reconnect_delay_max);
+}
+
+/// Comes before maintain_copy(), whose advice would not help: these files are known to be old.
+void Participant::warn_if_reverted() {
+  const CoreStatus status = replica_->core_status();
+  if (!status.is_reverted || (status.leader && replica_->connected(*status.leader))) return;
+  if (config_.now() < next_copy_warning_) return;
+  next_copy_warning_ = config_.now() + kCopyWarningInterval;
+  log_event(
+      log_, LogLevel::kWarning, "waiting-for-members",
+      {{"msg",
+        "the files of this member were copied or reverted, and lack writes that it has acknowledged, so "
+        "it votes only once it has heard from all voting members; start the others, and list them in " +
+            config_.wording.initial_cluster},
+       {"action", "if one is lost for good, " + config_.wording.after_lost_voter}});
 }
 
 void Participant::maintain_copy() {

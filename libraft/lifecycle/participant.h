@@ -136,6 +136,8 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] std::function<void()> on_copy_caught_up();
   /// Whether the log is a copy that has not caught up with a leader yet.
   [[nodiscard]] bool is_copy() const { return is_copy_ && !has_copy_caught_up_; }
+  /// For DriverParts::sole_voter_wait.
+  [[nodiscard]] std::chrono::milliseconds sole_voter_wait() const;
   /// The name of a file that no longer applies after a recovery or a replacement.
   [[nodiscard]] std::string own_file(const char* prefix) const;
 
@@ -217,6 +219,7 @@ class RAFT_EXPORT Participant {
   void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
   Result<Finding> on_removed();
   void maintain_copy();
+  void warn_if_reverted();
 
   const LogSink log_;
   const WaitingSink waiting_;

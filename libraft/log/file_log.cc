@@ -101,7 +101,9 @@ class FileLog final : public LogStore {
   // Used by the writer thread only. The buffers are reused, so that a batch needs no allocation once they
   // have grown.
   StateRecord state_;
-  std::vector<TermStart> kept_terms_;  // the content of their file
+  StoredProgress stored_;
+  bool segment_lacks_progress_ = false;  // the next batch must contain stored_
+  std::vector<TermStart> kept_terms_;    // the content of their file
   std::unique_ptr<Segment> segment_;
   std::unique_ptr<Segment> full_;  // its predecessor, until the first write
   std::optional<SegmentWorker> worker_;
@@ -129,6 +131,8 @@ Result<void> FileLog::start() {
   files_->use_root(nullptr);
   loaded.root.reset();
   if (is_new) initialise();
+  stored_ = initial_state_.stored;
+  segment_lacks_progress_ = stored_ != StoredProgress();
   RETURN_IF_ERROR(load_term_starts());
   if (loaded.last_written == kRootSegment || !loaded.root_is_marked) RETURN_IF_ERROR(open_root());
   if (!is_new && !loaded.root_is_marked) RETURN_IF_ERROR(close_root_to_older_releases());
@@ -253,6 +257,7 @@ Result<void> FileLog::begin_batch() {
   ASSIGN_OR_RETURN(std::unique_ptr<Segment> next, worker_->take());
   if (next == nullptr) return {};
   full_ = std::exchange(segment_, std::move(next));
+  segment_lacks_progress_ = stored_ != StoredProgress();
   files_->begin_file(segment_->number(), segment_->content());
   return {};
 }
@@ -309,6 +314,8 @@ Result<void> FileLog::add_entries(const std::vector<Entry>& entries, StateRecord
 
 /// Writes and syncs the batch with the new state record. That comes last, because it ends with the end mark.
 Result<void> FileLog::commit(StateRecord state) {
+  if (std::exchange(segment_lacks_progress_, false))
+    batch_->Put(state_key(kProgressSequence), encode_stored_progress(stored_));
   state.sequence = state_.sequence + 1;
   record_.clear();
   encode_state(state, record_);
@@ -337,6 +344,10 @@ Result<void> FileLog::append(const LogBatch& batch) {
   StateRecord state = state_;
   if (batch.hard_state) state.hard_state = *batch.hard_state;
   if (batch.commit) state.commit = batch.commit;
+  if (batch.stored) {
+    stored_ = *batch.stored;
+    segment_lacks_progress_ = true;
+  }
   Result<void> written = begin_batch();
   if (written) written = add_entries(batch.entries, state);
   if (written) written = commit(state);

@@ -30,6 +30,9 @@ struct LogBatch {
   /// The commit index. It is stored with the other parts, but is usually not worth a write of its own.
   std::optional<Index> commit;
   bool commit_alone = false;  ///< store the commit index even if there are no other parts
+  /// Replaces what the log remembers about the voters. It comes with one of the other parts. With a log that
+  /// does not keep it, a member forgets at a restart what it knows about reverted disks.
+  std::optional<StoredProgress> stored = {};
 
   [[nodiscard]] bool empty() const { return !hard_state && entries.empty() && !commit_alone; }
 };
@@ -47,6 +50,7 @@ struct LogState {
   std::uint64_t payload_bytes = 0;
   std::uint64_t newest_time = 0;            ///< Entry::time of the last entry; 0 if the log is empty
   std::vector<TermStart> term_starts = {};  ///< those that were kept, followed by those of the entries
+  StoredProgress stored = {};
 };
 
 class DescriptorWait;

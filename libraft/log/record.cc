@@ -136,6 +136,31 @@ Result<StateRecord> decode_state(std::uint64_t sequence, std::string_view bytes)
   return state;
 }
 
+std::string encode_stored_progress(const StoredProgress& stored) {
+  std::string bytes;
+  ByteWriter writer(bytes);
+  writer.u8(kLogFormat);
+  writer.u8(stored.forgotten ? 1 : 0);
+  writer.u64(stored.forgotten.value_or(Index()).value());
+  for (const auto& [voter, entry] : stored.voters) {
+    for (const std::uint64_t field : {voter.value(), entry.index.value(), entry.term.value()})
+      writer.u64(field);
+  }
+  writer.u64(checksum(bytes));
+  return bytes;
+}
+
+StoredProgress decode_stored_progress(std::string_view bytes) {
+  ByteReader reader(bytes);
+  reader.u8();
+  StoredProgress stored;
+  const bool is_reverted = reader.u8() != 0;
+  if (const Index forgotten(reader.u64()); is_reverted) stored.forgotten = forgotten;
+  while (reader.ok() && reader.rest().size() > kHashBytes)
+    stored.voters.push_back({NodeId(reader.u64()), {Index(reader.u64()), Term(reader.u64())}});
+  return bytes == encode_stored_progress(stored) ? stored : StoredProgress();
+}
+
 std::string encode_term_starts(const std::vector<TermStart>& starts) {
   std::string bytes;
   ByteWriter writer(bytes);

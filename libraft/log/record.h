@@ -70,6 +70,14 @@ void encode_state(const StateRecord& state, std::string& out);
 /// version wrote it.
 Result<StateRecord> decode_state(std::uint64_t sequence, std::string_view bytes);
 
+/// The StoredProgress has the key of the state record with this sequence number, which no state has. Releases
+/// up to 0.7 refuse unknown keys, but take this one for an outdated state record, and ignore it.
+inline constexpr std::uint64_t kProgressSequence = 0;
+
+std::string encode_stored_progress(const StoredProgress& stored);
+/// Returns an empty one if `bytes` is damaged or has another format, because a log can do without it.
+StoredProgress decode_stored_progress(std::string_view bytes);
+
 std::string encode_term_starts(const std::vector<TermStart>& starts);
 /// Returns none if `bytes` is damaged or has another format, because a log can do without them.
 std::vector<TermStart> decode_term_starts(std::string_view bytes);

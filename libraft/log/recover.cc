@@ -36,7 +36,11 @@ class RecordReader {
     if (const auto index = parse_key_number(key, kEntryPrefix)) {
       if (files_ != nullptr) files_->add(Index(*index), {&place, value ? 1U : 0U});
     } else if (const auto sequence = parse_key_number(key, kStatePrefix)) {
-      if (value && (!state_ || *sequence >= state_->first)) state_ = {*sequence, std::string(*value)};
+      if (*sequence == kProgressSequence) {
+        progress_ = value.value_or("");
+      } else if (value && (!state_ || *sequence >= state_->first)) {
+        state_ = {*sequence, std::string(*value)};
+      }
     } else {
       unknown_key_ = true;
     }
@@ -46,6 +50,8 @@ class RecordReader {
   [[nodiscard]] bool empty() const { return !has_records_ && !version_; }
   /// The sequence number and the bytes of the newest state record.
   [[nodiscard]] const std::optional<std::pair<std::uint64_t, std::string>>& state() const { return state_; }
+  /// The bytes of the newest StoredProgress; empty if there is none.
+  [[nodiscard]] const std::string& progress() const { return progress_; }
 
   /// Verifies the keys, and returns the format version. `where` is the path of the database or its file.
   [[nodiscard]] Result<std::uint8_t> version(const std::string& where) const {
@@ -66,6 +72,7 @@ class RecordReader {
   bool has_records_ = false;
   bool unknown_key_ = false;
   std::optional<std::string> version_;
+  std::string progress_;
   std::optional<std::pair<std::uint64_t, std::string>> state_;
 };
 
@@ -188,6 +195,7 @@ class LogLoader {
     ASSIGN_OR_RETURN(log_.recovered,
                      verify_entries(*log_.files, state, first.value_or(state.base.index.next()), visit));
     log_.recovered.truncated_files = std::move(truncated_);
+    log_.recovered.state.stored = decode_stored_progress(progress_);
     return std::move(log_);
   }
 
@@ -266,6 +274,7 @@ class LogLoader {
     RETURN_IF_ERROR(reader.version(file));
     if (!reader.state()) return {};
     state_ = reader.state();
+    progress_ = reader.progress();
     log_.last_written = number;
     return {};
   }
@@ -274,6 +283,7 @@ class LogLoader {
   const std::string path_;
   LoadedLog log_;
   std::optional<std::pair<std::uint64_t, std::string>> state_;  // as in RecordReader
+  std::string progress_;                                        // of the segment that has state_
   std::vector<TruncatedFile> truncated_;
   std::optional<Error> torn_;  // the error if a write follows
   std::string bytes_;

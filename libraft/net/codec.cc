@@ -8,6 +8,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
+#include "libraft/core/membership.h"
 
 namespace raft {
 namespace {
@@ -17,6 +18,7 @@ namespace {
 constexpr std::size_t kEntryBytesMin = 10;  // term, type, length of an empty payload
 constexpr std::size_t kProposalBytesMin = 1;
 constexpr std::size_t kTermStartBytes = 32;
+constexpr std::size_t kStoredEntryBytes = 24;
 /// Maximum number of elements for which memory is reserved in advance, so that a small frame cannot reserve
 /// much. Longer lists grow as they are read.
 constexpr std::size_t kReservedElementsMax = 65536;
@@ -25,6 +27,10 @@ constexpr std::size_t kReservedElementsMax = 65536;
 constexpr std::uint8_t kEntryHasTime = 0x80;
 /// The kind of ForwardProposals with is_bound.
 constexpr std::size_t kBoundProposalsKind = 0x86;
+/// Added to the kind of a message if the fields of progress_layout() follow its other ones.
+constexpr std::size_t kKindHasProgress = 0x40;
+/// The first version of the protocol that has those fields.
+constexpr std::uint32_t kProgressVersion = 6;
 
 // The first byte of a message is its kind: its position in this list, from 1. These numbers are sent to other
 // members and must never change.
@@ -106,6 +112,29 @@ void layout(auto& io, MaybeConst<ElectionPriority> auto& m) {
   io.byte(m.priority);
 }
 
+// The fields by which members notice reverted disks.
+
+template <class M>
+concept WithProgress = requires(M m) { m.stored; };
+
+template <class M>
+bool has_progress(const M& m) {
+  if constexpr (std::same_as<M, AppendEntries>) {
+    return !m.stored.empty() || m.is_sole_voter;
+  } else if constexpr (WithProgress<M>) {
+    return !m.stored.empty();
+  } else {
+    return false;
+  }
+}
+
+void progress_layout(auto& io, WithProgress auto& m) {
+  if constexpr (requires { m.is_sole_voter; }) io.flags(m.is_sole_voter);
+  io.count(m.stored);
+  for (auto& stored : m.stored) io.numbers(stored.voter, stored.entry.index, stored.entry.term);
+  io.require(has_progress(m), "the progress of the voters is empty");
+}
+
 /// Counts the bytes that a ByteWriter would append.
 struct ByteCounter {
   void u8(std::uint8_t /*value*/) { size += 1; }
@@ -126,9 +155,18 @@ template <class Output>
 struct FieldWriter {
   void message(const Message& any) {
     const auto* const forward = std::get_if<ForwardProposals>(&any);
-    byte(forward != nullptr && forward->is_bound ? kBoundProposalsKind : any.index() + 1);
-    number(term_of(any));
-    std::visit([this](const auto& m) { layout(*this, m); }, any);
+    const std::size_t kind = forward != nullptr && forward->is_bound ? kBoundProposalsKind : any.index() + 1;
+    std::visit([this, kind](const auto& m) { fields(kind, m); }, any);
+  }
+  template <class M>
+  void fields(std::size_t kind, const M& m) {
+    const bool adds_progress = version >= kProgressVersion && has_progress(m);
+    byte(adds_progress ? kind | kKindHasProgress : kind);
+    number(m.term);
+    layout(*this, m);
+    if constexpr (WithProgress<M>) {
+      if (adds_progress) progress_layout(*this, m);
+    }
   }
   void require(bool /*is_valid*/, const char* /*reason*/) {}
   void byte(auto value) { to.u8(static_cast<std::uint8_t>(value)); }
@@ -140,7 +178,7 @@ struct FieldWriter {
     to.bytes(bytes ? std::string_view(*bytes) : std::string_view());
   }
   void chunk(const SharedBytes& bytes, bool /*is_end*/) { payload(bytes); }
-  void count(const std::vector<TermStart>& starts) { to.varint(starts.size()); }
+  void count(const auto& list) { to.varint(list.size()); }
   void proposals(const std::vector<SharedBytes>& payloads) {
     to.varint(payloads.size());
     for (const SharedBytes& bytes : payloads) payload(bytes);
@@ -156,6 +194,7 @@ struct FieldWriter {
   }
 
   Output to;
+  std::uint32_t version = kPeerProtocolNewest;
 };
 
 /// After the first fault, `from` is not ok() and returns only zeros and empty strings.
@@ -166,10 +205,16 @@ struct FieldReader {
     if constexpr (position == std::variant_size_v<Message>) {
       require(kind == kBoundProposalsKind, "unknown kind of message");
       fields(any.emplace<ForwardProposals>(ForwardProposals{.term = {}, .payloads = {}, .is_bound = true}));
-    } else if (kind != position + 1) {
+    } else if ((kind & ~kKindHasProgress) != position + 1) {
       message<position + 1>(kind, any);
     } else {
-      fields(any.emplace<position>());
+      constexpr bool kMayHaveProgress = WithProgress<std::variant_alternative_t<position, Message>>;
+      require(kind == position + 1 || kMayHaveProgress, "unknown kind of message");
+      auto& m = any.emplace<position>();
+      fields(m);
+      if constexpr (kMayHaveProgress) {
+        if (kind != position + 1) progress_layout(*this, m);
+      }
     }
   }
   void fields(auto& m) {
@@ -221,6 +266,11 @@ struct FieldReader {
     require(found <= kTermStartsMax, "too many terms");
     if (from.ok()) starts.resize(found);
   }
+  void count(std::vector<StoredEntry>& stored) {
+    const std::size_t found = begin_list(stored, kStoredEntryBytes, "more voters than bytes");
+    require(found <= kStoredEntriesMax, "too many voters");
+    if (from.ok()) stored.resize(found);
+  }
   void proposals(std::vector<SharedBytes>& payloads) {
     const std::size_t count = begin_list(payloads, kProposalBytesMin, "more proposals than bytes");
     while (payloads.size() < count && from.ok())
@@ -258,12 +308,12 @@ std::size_t encoded_size(const Message& message) {
   return counter.to.size;
 }
 
-void encode(const Message& message, std::string& out) {
+void encode(const Message& message, std::string& out, std::uint32_t version) {
   if (const auto* append = std::get_if<AppendEntries>(&message)) {
     for (std::size_t i = 0; i < append->entries.size(); ++i)
       RAFT_CHECK(append->entries[i].index == append->previous.index.next() + i);
   }
-  FieldWriter<ByteWriter>{ByteWriter(out)}.message(message);
+  FieldWriter<ByteWriter>{ByteWriter(out), version}.message(message);
 }
 
 Result<void> decode_messages(std::string_view body, std::vector<Message>& out) {

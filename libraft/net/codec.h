@@ -18,13 +18,14 @@ namespace raft {
 /// of an AppendEntries of normal size.
 inline constexpr std::size_t kMessageBytesMax = kPayloadBytesMax + (16U << 20U);
 
-/// Returns the number of bytes that `encode` will append. Reads only the sizes of the payloads, not their
-/// content.
+/// Returns the number of bytes that `encode` will append in the newest version. Reads only the sizes of the
+/// payloads, not their content.
 [[nodiscard]] std::size_t encoded_size(const Message& message);
 
 /// Appends the encoded `message` to `out`. The entries of an AppendEntries must be contiguous from
-/// previous.index + 1, because their indexes are not transmitted.
-void encode(const Message& message, std::string& out);
+/// previous.index + 1, because their indexes are not transmitted. Fields that `version` of the protocol lacks
+/// are left out.
+void encode(const Message& message, std::string& out, std::uint32_t version = kPeerProtocolNewest);
 
 /// Decodes all messages in `body` and appends them to `out`, in order. If a message is invalid, returns
 /// kCorruption with the reason, and `out` contains the messages before it. Allocates memory in proportion to

@@ -15,7 +15,7 @@ namespace raft {
 /// The versions of the peer protocol that this program supports. Every change of the format needs a new
 /// version. That of the last release has to be supported, so that members can be upgraded one at a time.
 inline constexpr std::uint32_t kPeerProtocolOldest = 5;
-inline constexpr std::uint32_t kPeerProtocolNewest = 5;
+inline constexpr std::uint32_t kPeerProtocolNewest = 6;
 
 /// What a connection is used for. A member has at most one connection of each kind to a peer. These numbers
 /// are sent to other members and must never change.

@@ -225,6 +225,7 @@ void OutgoingConnection::on_hello(std::string_view body) {
     stats_->refusals += 1;
     return close_with_error("rejected: " + refusal->reason);
   }
+  version_ = std::min(hello->newest, kPeerProtocolNewest);
   if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
   if (stats_->is_other_process(hello->process))
     return close_with_error("a second process responds as this member");

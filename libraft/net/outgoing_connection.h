@@ -115,6 +115,8 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   }
   /// Whether the connection was closed because the peer did not respond to a ping.
   [[nodiscard]] bool fell_silent() const { return fell_silent_; }
+  /// The version of the protocol on which both sides have agreed. Valid if the connection is established.
+  [[nodiscard]] std::uint32_t version() const { return version_; }
   /// Closes the connection. Afterwards, no events are reported.
   void close();
 
@@ -170,6 +172,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   std::optional<Liveness> liveness_;     // once the connection is established
   bool ping_waits_ = false;              // for the end of the frame that is being written
   bool fell_silent_ = false;
+  std::uint32_t version_ = kPeerProtocolOldest;
   int pings_to_skip_ = 0;  // while the connection is not used
 };
 

@@ -156,7 +156,7 @@ void Sender::fill_frame() {
   while (batch_next_ < batch_.size() && frame_.size() < kFrameHeaderBytes + kFrameTargetBytes) {
     const Message& next = batch_[batch_next_++];
     frame_bytes_ += encoded_size(next);
-    encode(next, frame_);
+    encode(next, frame_, connection_->version());
   }
   frame_messages_ = batch_next_ - first;
   finish_frame(frame_, FrameType::kMessages);

@@ -116,7 +116,9 @@ Wording wording_of_nodes(const std::string& name) {
           .own_place = "the ID " + name,
           .to_add = "call add_member() on another node; the ID of a removed member cannot be used again",
           .after_removal = "call add_member() with a new ID, and use an empty directory",
-          .after_lost_history = "keep a copy of its directory, and start it with an empty one"};
+          .after_lost_history = "keep a copy of its directory, and start it with an empty one",
+          .after_lost_voter =
+              "pass the state of the node with the newest log to a new cluster as the initial one"};
 }
 
 }  // namespace
@@ -461,7 +463,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
       .shares_steps = true,
       .copy_caught_up = on_copy_caught_up(),
       // An old copy of the log may have other entries than those that the state has applied.
-      .committed = is_copy() ? Index() : machine_->stored_at_start()};
+      .committed = is_copy() ? Index() : machine_->stored_at_start(),
+      .sole_voter_wait = sole_voter_wait()};
   update_proposals([this](Clock::time_point) { proposals_.enter({}, false); });
   on_state_loaded(machine_->applied().term);
   ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));

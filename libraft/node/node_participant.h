@@ -109,6 +109,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   bool was_removed(NodeId id) const override;
   bool has_data() const override;
   bool has_applied_all() const override { return driver_->backlog() == 0; }
+  CoreStatus core_status() const override { return driver_->status(); }
   bool request_check(std::uint64_t nonce) override;
   std::vector<MemberInfo> members() const override;
   Configuration configuration() const override { return machine_->configuration(); }

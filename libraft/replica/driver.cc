@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "libraft/base/format.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
@@ -39,6 +40,23 @@ void log_loss(const LogSink& log, const LostEntries& lost) {
              {"action", "sending the entries again"}});
 }
 
+void log_revert(const LogSink& log, const CoreStatus& now) {
+  log_event(log, LogLevel::kError, "log-reverted",
+            {{"last_index", std::to_string(now.last.index.value())},
+             {"reason",
+              "another member has seen this log get further, so the disk was reverted or ignores flushes, or "
+              "the data directory was replaced by an older copy"},
+             {"action", "voting only after catching up with a leader, or hearing from all voting members"}});
+}
+
+void log_second_leader(const LogSink& log, const SecondLeader& other) {
+  log_event(log, LogLevel::kError, "second-leader",
+            {{"peer", describe(other.id)},
+             {"term", std::to_string(other.term.value())},
+             {"reason", "that member acts as a leader too, probably on an old copy of its data directory"},
+             {"action", "ignoring it; stop it, and start it with an empty data directory"}});
+}
+
 using Clock = std::chrono::steady_clock;
 
 /// Maximum number of ticks that the replica receives at once after a pause, besides quiet ones. More could
@@ -68,6 +86,10 @@ void set_default(std::function<void(Arguments...)>& callback) {
 void merge(LogBatch& batch, Persist&& write) {
   if (write.hard_state) batch.hard_state = write.hard_state;
   batch.commit = write.commit;
+  if (write.stored) {
+    batch.stored = std::move(write.stored);
+    batch.commit_alone = true;
+  }
   if (write.entries.empty()) return;
   const Index first = write.entries.front().index;
   while (!batch.entries.empty() && batch.entries.back().index >= first) batch.entries.pop_back();
@@ -92,6 +114,14 @@ Result<void> write_log(LogStore& log, std::vector<Persist>& writes) {
 }
 
 Error lost_history_error(const LostHistory& lost) {
+  if (lost.was_sole_voter) {
+    return {
+        ErrorCode::kCorruption, std::string(LostHistory::kPlace),
+        formatted("has continued without this member, as member {} shows. This member has led as the only "
+                  "voter on an old copy of its data, up to entry {}; it has the only copy of the entries "
+                  "that it has committed since, and keeps its data",
+                  describe(lost.leader), lost.last.value())};
+  }
   return {
       ErrorCode::kCorruption, std::string(LostHistory::kPlace),
       "has lost committed entries: the leader, member " + describe(lost.leader) + ", lacks the entries " +
@@ -118,7 +148,8 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   ASSIGN_OR_RETURN(
       Replica replica,
       Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()},
-                      parts.state_sources, parts.copy_caught_up != nullptr, parts.committed));
+                      parts.state_sources, parts.copy_caught_up != nullptr, parts.committed,
+                      parts.sole_voter_wait));
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
@@ -364,7 +395,10 @@ void Driver::Impl::step(ReplicaInput& input) {
   }
   ReplicaWork work = replica.step(std::move(input));
   if (work.lost_history) return fail_stop(lost_history_error(*work.lost_history));
-  if (work.has_copy_caught_up) parts.copy_caught_up();
+  if (work.has_copy_caught_up && parts.copy_caught_up && !std::exchange(has_reported_copy, true))
+    parts.copy_caught_up();
+  if (work.second_leader && std::exchange(second_leader, work.second_leader) != work.second_leader)
+    log_second_leader(log, *work.second_leader);
   publish_status();
   if (write_behind != nullptr)
     write_behind->set_log(replica.logged(), replica.core().shared().has_slow_disk());
@@ -482,6 +516,7 @@ void Driver::Impl::publish_status() {
   }
   if (before == now) return;
   committed.store(now.commit.value(), std::memory_order_release);
+  if (now.is_reverted && !before.is_reverted) log_revert(log, now);
   if (before.role == now.role && before.term == now.term && before.leader == now.leader) return;
   log_change(log, before, now);
   has_new_status = true;
@@ -520,7 +555,9 @@ void Driver::Impl::run_log() {
     if (!taken_writes.empty()) last.persisted = taken_writes.back().sequence;
   }
   // The raft thread has ended, and all its writes are durable, including the entries that were applied early.
-  store_commit(applier.applied());
+  const SharedState& shared = replica.core().shared();
+  store_commit(applier.applied(),
+               shared.has_unwritten_progress ? std::optional(shared.stored) : std::nullopt);
   // It may not have learned that, nor that the log has accepted a snapshot. Unless that is installed, a
   // program's own sink may remove it, and no state fits the log any more.
   if (!last.persisted || failed.load(std::memory_order_relaxed)) return;
@@ -530,12 +567,11 @@ void Driver::Impl::run_log() {
     fail_stop({ErrorCode::kLimit, "log thread", "the queue to the state machine is full"});
 }
 
-void Driver::Impl::store_commit(Index committed_in_log) {
-  if (committed_in_log <= stored_commit || failed.load(std::memory_order_relaxed)) return;
-  if (const auto written = parts.log->append({.commit = committed_in_log, .commit_alone = true}); !written) {
-    fail_stop(written.error());
-  }
-  stored_commit = committed_in_log;
+void Driver::Impl::store_commit(Index committed_in_log, std::optional<StoredProgress> progress) {
+  if ((committed_in_log <= stored_commit && !progress) || failed.load(std::memory_order_relaxed)) return;
+  stored_commit = std::max(stored_commit, committed_in_log);
+  const LogBatch batch{.commit = stored_commit, .commit_alone = true, .stored = std::move(progress)};
+  if (const auto written = parts.log->append(batch); !written) fail_stop(written.error());
 }
 
 /// Reads first, because a later write may remove the entries. A read needs none of the earlier writes, since
@@ -561,8 +597,8 @@ void Driver::Impl::read_and_write() {
 void Driver::Impl::write() {
   for (const Persist& one : taken_writes) {
     if (!one.entries.empty()) last_written = one.entries.back().index;
-    // Without either, the write only compacts the log, which does not store the commit index.
-    if (one.hard_state || !one.entries.empty()) stored_commit = one.commit;
+    // Without these, the write only compacts the log, which does not store the commit index.
+    if (one.hard_state || one.stored || !one.entries.empty()) stored_commit = one.commit;
   }
   if (const auto written = write_log(*parts.log, taken_writes); !written) fail_stop(written.error());
 }

@@ -93,6 +93,9 @@ struct DriverParts {
   /// An entry that the program knows to be committed, although neither the log nor StateMachine::applied()
   /// may say so. The member applies its log up to there without waiting for a leader.
   Index committed = {};
+  /// If the log makes this member the only voter, it waits so long before it leads. Set this if the log may
+  /// be from before the cluster grew, so that the other members have time to connect, and to tell it so.
+  std::chrono::milliseconds sole_voter_wait = {};
 };
 
 /// Thread: all methods may be called from any thread.

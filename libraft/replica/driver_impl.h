@@ -43,7 +43,7 @@ struct Driver::Impl {
   void allow_early_apply();
   void begin_steps();
   void write();
-  void store_commit(Index committed_in_log);
+  void store_commit(Index committed_in_log, std::optional<StoredProgress> progress = {});
   /// The last entry in the files of the state. The log has it too.
   [[nodiscard]] Index stored() const;
   void sync_state();
@@ -67,9 +67,11 @@ struct Driver::Impl {
   // Only for the thread that steps (inbox.h).
   Replica replica;
   BootClock::time_point next_tick;
-  std::uint32_t unreported_ticks = 0;  // since DriverEvents::ticked
-  std::uint32_t quiet_ticks = 0;       // from next_tick on, that need no step
-  bool has_new_status = false;         // since the last tick
+  std::uint32_t unreported_ticks = 0;         // since DriverEvents::ticked
+  std::uint32_t quiet_ticks = 0;              // from next_tick on, that need no step
+  bool has_new_status = false;                // since the last tick
+  bool has_reported_copy = false;             // DriverParts::copy_caught_up was called
+  std::optional<SecondLeader> second_leader;  // the last one that was logged
 
   // Log thread only.
   std::vector<LogJob> taken_jobs;

@@ -34,7 +34,8 @@ Error mismatch_error(const SnapshotInfo& state, const LogState& log) {
 }  // namespace
 
 Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
-                                std::vector<NodeId> state_sources, bool is_copy, Index committed) {
+                                std::vector<NodeId> state_sources, bool is_copy, Index committed,
+                                std::chrono::milliseconds sole_voter_wait) {
   const LogState& found = log.initial_state();
   if (state.last.index != Index() || found.base.index == Index()) state_sources.clear();
   if (!state_sources.empty()) state.last = found.base;
@@ -53,7 +54,10 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
                   .seed = options.seed,
                   .lacks_state = !state_sources.empty(),
                   .is_copy = is_copy,
-                  .term_starts = found.term_starts};
+                  .term_starts = found.term_starts,
+                  .stored = found.stored,
+                  .sole_voter_wait_ticks =
+                      static_cast<std::uint64_t>(std::max<std::int64_t>(0, sole_voter_wait / options.tick))};
   start.options.tick = options.tick;
   if (!start.log.matches(state.last)) {
     return fail(ErrorCode::kCorruption, "data directory",
@@ -329,6 +333,7 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   if (!effects.reads_failed.empty()) reads_.retry();
   work.lost_history = lost_history_ ? lost_history_ : effects.lost_history;
   work.has_copy_caught_up = effects.has_copy_caught_up;
+  work.second_leader = effects.second_leader;
   work.lost_entries = std::move(effects.lost_entries);
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
   work.log_reads = std::move(effects.log_reads);

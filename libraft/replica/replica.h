@@ -3,6 +3,7 @@
 // in the simulator, time is virtual.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -85,9 +86,10 @@ struct ReplicaWork {
   /// Entries that are no longer in memory, for a peer, or for this member to apply. They must be read before
   /// the writes of this step and of later ones begin.
   std::vector<LogReadRequest> log_reads;
-  std::optional<LostHistory> lost_history;  ///< see Effects
-  std::vector<SnapshotEnded> transfers;     ///< from this member, that have succeeded or failed
-  bool has_copy_caught_up = false;          ///< see Effects
+  std::optional<LostHistory> lost_history;    ///< see Effects
+  std::vector<SnapshotEnded> transfers;       ///< from this member, that have succeeded or failed
+  bool has_copy_caught_up = false;            ///< see Effects
+  std::optional<SecondLeader> second_leader;  ///< see Effects
 };
 
 /// Thread: one.
@@ -98,7 +100,7 @@ class Replica {
   /// together. For the other arguments, see DriverParts.
   static Result<Replica> create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
                                 std::vector<NodeId> state_sources = {}, bool is_copy = false,
-                                Index committed = {});
+                                Index committed = {}, std::chrono::milliseconds sole_voter_wait = {});
 
   /// While the disk is slow, committed entries for which `may_apply_early` is true do not wait for the log.
   void allow_early_apply(std::function<bool(const Entry&)> may_apply_early) {

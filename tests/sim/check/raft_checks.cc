@@ -149,6 +149,10 @@ void RaftChecks::check_step(NodeId node, const CoreState& before, const raft::Co
   if (before.membership != core.membership() || before.status.role != after.role)
     voters_.insert(core.membership().voters.begin(), core.membership().voters.end());
   check_confirmations(node, before, core);
+  if (after.is_reverted && !before.status.is_reverted) {
+    coverage_.hit(CoverageEvent::kRevertNoticed);
+    if (!replaced_disks_.contains(node)) fail(node, "takes its log for a reverted one");
+  }
   if (verdict_.is_forked()) return;
   if (core.membership().joint() && !before.membership.joint())
     coverage_.hit(CoverageEvent::kJointConfiguration);

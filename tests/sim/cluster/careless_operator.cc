@@ -146,10 +146,20 @@ bool Servers::awaits_state(const Node& member) {
 
 bool Servers::has_lost_majority() {
   const bool may_forget = cluster_.is_forked() || cluster_.raft().has_forgotten_promises();
-  const auto is_lost = [&](raft::NodeId id) {
+  const auto is_gone = [&](raft::NodeId id) {
     const Node* const member = cluster_.node(id);
     return lost_.contains(id) || member == nullptr || (may_forget && cluster_.is_retired(id)) ||
            awaits_state(*member);
+  };
+  // A reverted member votes only when it has heard from all voters that it or the others know.
+  const auto knows_lost_voter = [&](const Node* member) {
+    const raft::Membership& members = member->membership();
+    return std::ranges::any_of(members.voters, is_gone) || std::ranges::any_of(members.outgoing, is_gone);
+  };
+  const auto is_lost = [&](raft::NodeId id) {
+    const Node* const member = cluster_.node(id);
+    return is_gone(id) || (member->running() && member->status().is_reverted &&
+                           std::ranges::any_of(cluster_.running(), knows_lost_voter));
   };
   const auto lacks_majority = [&](const raft::Membership& members) {
     return std::ranges::any_of(std::array{&members.voters, &members.outgoing}, [&](const auto* voters) {

@@ -252,6 +252,8 @@ bool Faults::may_forget(const Node& victim, const Node::DiskCopy& copy) {
   // A configuration that follows could make a majority of the acknowledgements that were forgotten.
   if (cluster_.options().faults.membership > 0 && victim.status().last.index > leader->status().commit)
     return false;
+  // Until it has caught up, it votes only if all other voters run.
+  if (!cluster_.servers().complete() || !cluster_.servers().may_lose(victim.self())) return false;
   const Node::DiskCopy now = victim.copy_disk();
   const raft::Index newest = leader->core().shared().configurations.newest().index;
   return now.hard_state == copy.hard_state && now.configuration == copy.configuration &&

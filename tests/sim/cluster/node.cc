@@ -139,9 +139,20 @@ void Node::crash_and_restore(const DiskCopy& copy, bool is_harmless) {
   stop("and forgets what it has written", 3);
   disk().restart_process();
   disk().restore(copy.files);
+  committed_at_revert_ = context_.raft.highest_committed();
   if (!is_harmless) context_.raft.record_copy(copy.committed);
   is_harmless ? context_.raft.replace_disk(self_) : context_.raft.forget_promises(self_);
   on_stopped_();
+}
+
+bool Node::may_be_reverted() {
+  if (committed_at_revert_ && running()) {
+    const raft::CoreStatus now = status();
+    if (!now.is_reverted && std::min(now.commit, now.durable) >= *committed_at_revert_ &&
+        !core().shared().is_writing())
+      committed_at_revert_.reset();
+  }
+  return committed_at_revert_.has_value();
 }
 
 void Node::take_state_of(const Node& other) {

@@ -96,6 +96,8 @@ class Node final : private kv::ServerRunner {
   /// Stops the member, and replaces the content of its disk: it forgets everything that it has written since
   /// the copy. `is_harmless`: nobody relies on that.
   void crash_and_restore(const DiskCopy& copy, bool is_harmless = true);
+  /// Whether its disk was reverted, and it may not have caught up since. It may then wait for all voters.
+  [[nodiscard]] bool may_be_reverted();
   /// Replaces the state by that of `other`, as released builds did with a diverged one. This member must be
   /// down, the other one running.
   void take_state_of(const Node& other);
@@ -235,6 +237,7 @@ class Node final : private kv::ServerRunner {
   DiskSpeed state_speed_;
   Micros paused_until_ = 0;
   std::uint64_t incarnation_ = 0;
+  std::optional<raft::Index> committed_at_revert_;  // until it has caught up
   bool opened_before_ = false;
   const LoggedEntry* last_applied_ = nullptr;
 

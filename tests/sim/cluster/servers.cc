@@ -312,7 +312,8 @@ bool Servers::may_lose(const Machine& machine) {
   const Node* const member = machine.server->member();
   const auto others = std::ranges::count_if(machines_, [&](Machine& one) {
     const bool counts = one.server->member() != nullptr || member == nullptr;
-    return &one != &machine && counts && has_data(one);
+    const bool may_wait = one.server->member() != nullptr && one.server->member()->may_be_reverted();
+    return &one != &machine && counts && has_data(one) && !may_wait;
   });
   if (2 * static_cast<std::size_t>(others) <= machines_.size()) return false;
   // Members that are being added may not count yet.

@@ -92,6 +92,8 @@ class Servers {
   void tidy_up();
   /// Whether members whose data is gone are at least half of the voters of a configuration that counts.
   [[nodiscard]] bool has_lost_majority();
+  /// Whether the cluster can do without the vote of this member.
+  [[nodiscard]] bool may_lose(raft::NodeId member) { return machine_that_may_lose(member) != nullptr; }
   /// True if it has set its damaged state aside. It counts as lost, as the only source of a new one may be.
   [[nodiscard]] static bool awaits_state(const Node& member);
   /// Switches all servers off, and returns those that were on.

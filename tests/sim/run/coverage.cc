@@ -32,6 +32,8 @@ std::string_view name(CoverageEvent what) {
       return "read errors";
     case CoverageEvent::kWritesForgotten:
       return "disks that forgot completed writes";
+    case CoverageEvent::kRevertNoticed:
+      return "reverted disks noticed by their members";
     case CoverageEvent::kLossFound:
       return "lost entries found by a leader";
     case CoverageEvent::kPromisesForgotten:

@@ -25,6 +25,7 @@ enum class CoverageEvent : std::uint8_t {
   kReadError,
   kWritesForgotten,
   kLossFound,
+  kRevertNoticed,
   kPromisesForgotten,
   kForked,
   kLossReported,

@@ -19,7 +19,8 @@ constexpr Micros kLoadAfterRepair = 3 * kSecond;
 constexpr Micros kWatchesCatchUp = 900 * kSecond;
 
 /// Restores all members, or, in half of the runs, only a bare majority, while the others stay disconnected.
-/// The latter requires that the membership did not change. Returns the restored members.
+/// The latter requires that the membership did not change, and that no reverted member waits for the others.
+/// Returns the restored members.
 std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   Random random(cluster.options().seed, kRestoreRandomStream);
   if (!cluster.servers().complete()) {
@@ -31,7 +32,8 @@ std::vector<raft::NodeId> restore_members(Cluster& cluster) {
   for (const Node* node : cluster.nodes()) restored.push_back(node->self());
   const bool bare_majority =
       cluster.options().faults.membership == 0 && cluster.options().faults.emptied_disk == 0 &&
-      !cluster.options().faults.is_careless && restored.size() > 2 && random.percent(50);
+      !cluster.options().faults.is_careless && restored.size() > 2 && random.percent(50) &&
+      std::ranges::none_of(cluster.nodes(), &Node::may_be_reverted);
   if (bare_majority) {
     cluster.coverage().hit(CoverageEvent::kBareMajorityRestored);
     while (restored.size() > cluster.options().members / 2 + 1) {

@@ -433,6 +433,7 @@ TEST(Membership, AMemberStopsIfTheLeaderLacksWhatItHasCommitted) {
     const raft::Index committed = complete.status().commit;
     copied.crash_and_restore(copy, false);
     complete.crash(false);
+    s.wait_election_timeouts(1);  // or a last heartbeat could tell it that it was reverted
     ASSERT_FALSE(cluster.failed()) << cluster.failure();
     cluster.restart(copied);
     cluster.restart(behind);

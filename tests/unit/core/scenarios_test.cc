@@ -605,6 +605,7 @@ TEST_F(Scenario, AnAcknowledgementFromBeforeALossDoesNotCount) {
     cluster_.tick(kA);
     while (cluster_.deliver(kA, kC)) {
     }
+    cluster_.complete_write(kC);  // it marks its log as reverted
     while (cluster_.deliver(kC, kA)) {
     }
   }

@@ -110,6 +110,20 @@ TEST_F(LogStoreTest, KeepsTheCommitIndexUntilItIsReplaced) {
   EXPECT_EQ(log_.store().initial_state().commit, Index(2)) << "only committed entries are truncated";
 }
 
+TEST_F(LogStoreTest, KeepsTheProgressOfTheVotersWhenItsSegmentIsRemoved) {
+  const StoredProgress stored{.voters = {{NodeId(2), {Index(1), Term(1)}}}, .forgotten = Index(7)};
+  run(LogBatch{.entries = {entry(1, 1, "a")}, .stored = stored});
+  for (std::uint64_t i = 2; i <= 30; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
+  run(EntryId{Index(30), Term(1)});
+  for (int start = 0; start < 2; ++start) {
+    expect_model_after_reopening();
+    EXPECT_EQ(log_.store().initial_state().stored, stored);
+  }
+  run(LogBatch{.entries = {entry(31, 1, "a")}, .stored = StoredProgress()});
+  expect_model_after_reopening();
+  EXPECT_EQ(log_.store().initial_state().stored, StoredProgress());
+}
+
 TEST_F(LogStoreTest, ReadStopsAtTheSizeLimitButReturnsAtLeastOneEntry) {
   append({entry(1, 1, std::string(10, 'a')), entry(2, 1, std::string(10, 'b')),
           entry(3, 1, std::string(10, 'c'))});

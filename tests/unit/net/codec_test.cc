@@ -60,6 +60,21 @@ TEST(Codec, ComputesTheEncodedSize) {
   }
 }
 
+TEST(Codec, LeavesOutWhatVersion5Lacks) {
+  const auto expect_same = [](auto message) {
+    const std::string without = encoded(message);
+    message.stored = {{NodeId(1), {Index(2), Term(3)}}};
+    if constexpr (requires { message.is_sole_voter; }) message.is_sole_voter = true;
+    std::string bytes;
+    encode(message, bytes, 5);
+    EXPECT_EQ(bytes, without);
+    EXPECT_NE(encoded(message), without);
+  };
+  expect_same(RequestVote{.term = Term(4)});
+  expect_same(VoteReply{.term = Term(4)});
+  expect_same(AppendEntries{.term = Term(4)});
+}
+
 TEST(Codec, AppendsToTheBuffer) {
   std::string bytes = "head";
   encode(TimeoutNow{Term(1)}, bytes);

@@ -93,13 +93,13 @@ TEST(Handshake, OwnIdAndZeroIdAreRefused) {
 
 TEST(Handshake, VersionsMustOverlap) {
   Hello hello = kHello;
-  hello.newest = 7;
-  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 5 to 7";
-  hello.oldest = 6;
+  hello.newest = 8;
+  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 5 to 8";
+  hello.oldest = 7;
   const auto refusal = check_hello(hello, expected());
   ASSERT_TRUE(refusal);
   EXPECT_EQ(refusal->code, RefusalCode::kVersion);
-  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 6 to 7, member b supports 5 to 5");
+  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 7 to 8, member b supports 5 to 6");
 }
 
 TEST(Handshake, APeerWithAnOlderProtocolIsRefusedWithBothWaysToUpgrade) {

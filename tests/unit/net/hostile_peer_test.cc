@@ -95,7 +95,7 @@ TEST(HostilePeer, OfAnUnknownVersionIsRefused) {
   Hello hello = hello_to(a, 2);
   hello.oldest = hello.newest = 9;
   EXPECT_EQ(refusal_of(a, hello),
-            "member 2 supports peer protocol versions 9 to 9, member 1 supports 5 to 5");
+            "member 2 supports peer protocol versions 9 to 9, member 1 supports 5 to 6");
 }
 
 TEST(HostilePeer, WithOurOwnIdIsRefused) {

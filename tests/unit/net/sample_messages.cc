@@ -2,6 +2,7 @@
 
 #include <limits>
 
+#include "libraft/base/format.h"
 #include "libraft/core/describe.h"
 
 namespace raft {
@@ -63,6 +64,12 @@ std::vector<Message> sample_messages() {
   }
   all.push_back(RequestVote{kLastTerm, true, true, {Index(kLargest), Term(kLargest)}});
   all.push_back(RequestVote{});
+  const std::vector<StoredEntry> stored{{NodeId(1), {Index(2), Term(3)}},
+                                        {NodeId(kLargest), {Index(kLargest), Term(kLargest)}}};
+  all.push_back(RequestVote{Term(4), true, false, {Index(2), Term(3)}, stored});
+  all.push_back(VoteReply{Term(4), false, true, stored});
+  all.push_back(AppendEntries{.term = Term(4), .stored = stored});
+  all.push_back(AppendEntries{.term = Term(4), .is_sole_voter = true});
   all.push_back(VoteReply{kLastTerm, true, true});
   all.push_back(AppendReply{Term(1), false, Index(2), {Index(3), Term(4)}, 5});
   all.push_back(AppendReply{Term(1), true, Index(2), {}, 5, 6, 7});
@@ -121,6 +128,15 @@ std::string dump(const Message& message) {
         text += " " + std::to_string(field);
     }
   }
+  std::visit(
+      [&text](const auto& one) {
+        if constexpr (requires { one.is_sole_voter; }) text += one.is_sole_voter ? " sole" : "";
+        if constexpr (requires { one.stored; }) {
+          for (const auto& [voter, entry] : one.stored)
+            text += formatted(" {}:{}/{}", voter, entry.index, entry.term);
+        }
+      },
+      message);
   if (const auto* note = std::get_if<PeerMessage>(&message)) text += "\n" + escaped(*note->bytes);
   if (const auto* forward = std::get_if<ForwardProposals>(&message)) {
     for (const SharedBytes& payload : forward->payloads) text += "\n" + escaped(*payload);

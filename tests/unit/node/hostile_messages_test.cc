@@ -142,9 +142,9 @@ class Attacker {
     const Term term(near({victim.term.value()}));
     switch (random_.below(std::variant_size_v<Message>)) {
       case 0:
-        return RequestVote{term, flag(), flag(), entry_id(victim)};
+        return RequestVote{term, flag(), flag(), entry_id(victim), stored(victim)};
       case 1:
-        return VoteReply{term, flag(), flag()};
+        return VoteReply{term, flag(), flag(), stored(victim)};
       case 2:
         return append(term, victim);
       case 3:
@@ -171,6 +171,11 @@ class Attacker {
 
  private:
   bool flag() { return random_.below(2) == 0; }
+  /// Rarely any, or the victim would always count as reverted, and never lead.
+  std::vector<StoredEntry> stored(const CoreStatus& victim) {
+    if (random_.below(50) != 0) return {};
+    return {{NodeId(1 + random_.below(4)), entry_id(victim)}};
+  }
   SharedBytes payload() { return std::make_shared<const std::string>(random_.below(40), 'x'); }
   /// Returns one of the values or a neighbour, and sometimes an extreme or any number.
   std::uint64_t near(const std::vector<std::uint64_t>& values) {

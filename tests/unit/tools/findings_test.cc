@@ -274,6 +274,30 @@ TEST(Findings, NoElectionIsPromisedWhileACopiedMemberWaitsForADeadOne) {
   EXPECT_EQ(leaderless(5).next.text, "wait for an election") << "three members can vote";
 }
 
+TEST(Findings, ARevertedMemberThatWaitsForADeadOneNeedsARecovery) {
+  ClusterReport cluster = healthy_cluster(3);
+  for (auto& member : cluster.members) member.status->set_leader(0);
+  cluster.members[1].metrics = MetricValues("kvd_log_copied 1\nkvd_log_reverted 1\n");
+  stop(cluster, 2);
+  const Finding blocked = examine(cluster).at(0);
+  EXPECT_TRUE(blocked.text.contains("the files of b were copied or reverted")) << blocked.text;
+  EXPECT_TRUE(next_of(blocked).contains("kvd recover")) << next_of(blocked);
+}
+
+TEST(Findings, TwoLeadersAreAnErrorUnlessTheLeaderHasJustChanged) {
+  ClusterReport split = healthy_cluster(3);
+  split.members[1].status->set_leader(split.members[1].member.id());
+  EXPECT_EQ(examine(split).at(0).severity, kError);
+  EXPECT_TRUE(examine(split).at(0).text.starts_with("the cluster has 2 leaders, a and b"));
+  EXPECT_TRUE(
+      find_problems(healthy_cluster(3), split, std::chrono::sys_seconds(std::chrono::seconds(testing::kNow)))
+          .empty());
+
+  ClusterReport seen_by_copy = healthy_cluster(1);
+  seen_by_copy.unlisted = {split.members[1]};
+  EXPECT_TRUE(examine(seen_by_copy).at(0).text.starts_with("the cluster has 2 leaders, a and 2"));
+}
+
 TEST(Findings, AMemberThatHasNotStartedVotesOnlyInEtcd) {
   ClusterReport cluster = healthy_cluster(2);
   stop(cluster, 1);

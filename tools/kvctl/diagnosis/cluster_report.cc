@@ -198,6 +198,17 @@ bool is_refused_as_root(Client& client) {
   return !users && users.error().code == ErrorCode::kNoPermission;
 }
 
+std::set<std::uint64_t> ClusterReport::leaders() const {
+  std::set<std::uint64_t> ids;
+  for (const MemberReport& member : members) {
+    if (member.leads()) ids.insert(member.member.id());
+  }
+  for (const MemberReport& other : unlisted) {
+    if (other.status && other.status->leader() != 0) ids.insert(other.status->leader());
+  }
+  return ids;
+}
+
 const MemberReport* ClusterReport::leader() const {
   const auto found = std::ranges::find_if(members, &MemberReport::leads);
   return found == members.end() ? nullptr : &*found;
@@ -279,8 +290,13 @@ Outcome<ClusterReport> read_cluster(Client& client) {
     }
   }
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
-    if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())
+    if (!reports[i].status) continue;
+    const auto& header = reports[i].status->header();
+    if (header.cluster_id() != members.header().cluster_id()) {
       cluster.foreign_endpoints.push_back(endpoints[i].text);
+    } else if (std::ranges::count(members.members(), header.member_id(), &Member::id) == 0) {
+      cluster.unlisted.push_back(reports[i]);
+    }
   }
   for (std::size_t i = 0; i < client.settings().endpoints.size(); ++i) {
     if (!reports[i].status && !belongs_to_silent_member(endpoints[i], cluster))

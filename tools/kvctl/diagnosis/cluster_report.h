@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,7 +66,12 @@ struct ClusterReport {
   /// Why the members could not be listed; see read_without_login(). Empty if they could.
   std::string obstacle;
   bool lacks_root = false;  ///< the user is not logged in with the role root; not set by read_cluster()
+  /// Members of this cluster that have responded at an endpoint, but are not in its list. The list may come
+  /// from a member that runs on an old copy of its data.
+  std::vector<MemberReport> unlisted = {};
 
+  /// The IDs of all members that act as leaders: those that say so, and those that unlisted members follow.
+  [[nodiscard]] std::set<std::uint64_t> leaders() const;
   /// Null if no member that was reached knows a leader that was reached.
   [[nodiscard]] const MemberReport* leader() const;
   /// The latest revision of the store that a member has reported; 0 if none has.

@@ -72,9 +72,20 @@ bool has_copied_log(const MemberReport& member) {
   return member.metrics.sum("kvd_log_copied").value_or(0) > 0;
 }
 
+bool has_reverted_log(const MemberReport& member) {
+  return member.metrics.sum("kvd_log_reverted").value_or(0) > 0;
+}
+
 /// For a member whose files were copied. With all voters, it elects a leader that has every acknowledged
 /// write. The command in its log makes it vote without them, which loses writes if the copy is an old one.
 Advice advice_for_copy(const MemberReport& copy) {
+  if (has_reverted_log(copy)) {
+    return {
+        "start the other voting members, which loses nothing. If one is lost for good, stop all members, and "
+        "run kvd recover on the one with the newest log; see MAJORITY LOST in kvd-recovery(7)",
+        {local_command({"systemctl", "start", "kvd"})},
+        "their machines"};
+  }
   Advice advice = search_log_of(
       copy, "waiting-for-members",
       "start the other voting members, which loses nothing. If one is lost or all run already, and the "
@@ -128,6 +139,7 @@ class Examination {
   }
 
   void check_cluster() {
+    check_leaders();
     check_quorum();
     check_alarms();
     check_clocks();
@@ -211,6 +223,24 @@ class Examination {
     return !any_has("kvd_build_info") && (any_has("etcd_server_version") || cluster_.leader() == nullptr);
   }
 
+  /// While the leader changes, the old one and the new one can both respond as leaders. So they count only if
+  /// both reports have them.
+  void check_leaders() {
+    const std::set<std::uint64_t> leaders = cluster_.leaders();
+    if (leaders.size() < 2 || leaders != earlier_.leaders()) return;
+    std::string names;
+    for (const std::uint64_t id : leaders) {
+      const std::string name =
+          cluster_.names_of([id](const MemberReport& one) { return one.member.id() == id; });
+      names += (names.empty() ? "" : " and ") + (name.empty() ? id_text(id) : name);
+    }
+    add(Severity::kError, "",
+        raft::formatted("the cluster has {} leaders, {}, so clients may get different data", leaders.size(),
+                        names),
+        {"one of them probably runs on an old copy of its data. Stop the one that lists fewer members; "
+         "see OLD DATA DIRECTORY STARTED in kvd-recovery(7)"});
+  }
+
   void check_quorum() {
     std::size_t voters = 0;
     std::size_t alive = 0;
@@ -265,7 +295,10 @@ class Examination {
   void explain_missing_leader(std::size_t quorum) {
     const auto is_copy = [this](const MemberReport& one) { return votes(one) && has_copied_log(one); };
     const auto may_vote = [&](const MemberReport& one) { return votes(one) && one.status && !is_copy(one); };
-    const auto copy = std::ranges::find_if(cluster_.members, is_copy);
+    const auto is_reverted = [&](const MemberReport& one) { return is_copy(one) && has_reverted_log(one); };
+    const auto reverted = std::ranges::find_if(cluster_.members, is_reverted);
+    const bool knows_revert = reverted != cluster_.members.end();
+    const auto copy = knows_revert ? reverted : std::ranges::find_if(cluster_.members, is_copy);
     if (copy == cluster_.members.end() ||
         std::cmp_greater_equal(std::ranges::count_if(cluster_.members, may_vote), quorum)) {
       return add(Severity::kError, "", "the cluster has no leader",
@@ -275,9 +308,10 @@ class Examination {
         cluster_.names_of([this](const MemberReport& one) { return votes(one) && !one.status; });
     add(Severity::kError, "",
         raft::formatted(
-            "the cluster has no leader: the files of {} were copied, and such a member votes only "
+            "the cluster has no leader: the files of {} were copied{}, and such a member votes only "
             "once it has heard from all voting members{}",
-            cluster_.names_of(is_copy), missing.empty() ? "" : "; it waits for " + missing),
+            cluster_.names_of(is_copy), knows_revert ? " or reverted" : "",
+            missing.empty() ? "" : "; it waits for " + missing),
         advice_for_copy(*copy));
   }
 

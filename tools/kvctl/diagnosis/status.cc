@@ -107,7 +107,7 @@ Outcome<ClusterStatus> read_status(Client& client) {
   const auto is_behind = [&](const MemberReport& member) {
     return missing_entries(status.earlier, member) > 0;
   };
-  if (std::ranges::any_of(status.now.members, is_behind)) {
+  if (std::ranges::any_of(status.now.members, is_behind) || status.now.leaders().size() > 1) {
     std::this_thread::sleep_for(kTimeToCatchUp);
     TRY_ASSIGN(status.now, read_cluster(client));
   }

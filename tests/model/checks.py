@@ -24,6 +24,10 @@ DEFAULTS = {
     "RECOVERY": 1,  # check the property `recovers`, which doubles the states
     # pairs.pml, which also has TERMS, and FAULTS for crashes
     "READS": 1,  # one linearizable read can begin
+    # reverts.pml, which also has TERMS
+    "VICTIM": 1,  # the machine whose disk is reverted: 0 is the first leader
+    "UNSEEN": 0,  # also if another voter has not learned that it got further than the snapshot
+    "DEPOSED": 0,  # also while a deposed leader still acts
 }
 
 
@@ -62,6 +66,8 @@ PROTOCOL = {
     "pairs": holds("pairs", READS=0, is_large=False),
     "pairs-three-terms": holds("pairs", TERMS=3, READS=0),
     "pairs-reads": holds("pairs"),
+    "revert": holds("reverts", TERMS=3, is_large=False),
+    "revert-of-leader": holds("reverts", TERMS=3, VICTIM=0, is_large=False),
 }
 
 # For each rule: a check of PROTOCOL, and the property that fails in it without the rule.
@@ -92,12 +98,19 @@ RULES = {
     "READS_COVER_ANNOUNCED": ("pairs-reads", "fresh_reads"),
     "QUESTION_OF_TERM": ("pairs-reads", "fresh_reads"),
     "REPORT_IS_DURABLE": ("pairs-reads", "fresh_reads"),
+    "REQUEST_HAS_PROGRESS": ("revert", "no_loss"),
+    "REPLY_HAS_PROGRESS": ("revert", "no_loss"),
+    "ENTRIES_HAVE_PROGRESS": ("revert", "no_loss"),
+    "MARK_IS_DURABLE": ("revert", "no_loss"),
+    "ONLY_ACKNOWLEDGED": ("revert", "no_false_alarm"),
 }
 
 # Counterexamples with all rules in place. man/guides/membership.md warns of each.
 LIMITS = {
     "old-copy": fails("replacement", "no_loss", WRITES=1, COPIES=2),
     "old-copy-after-removal": fails("replacement", "no_loss", COPIES=1, SPARE=1, SPARE_FOR=FOR_C),
+    "revert-unseen": fails("reverts", "no_loss", UNSEEN=1),
+    "revert-under-deposed-leader": fails("reverts", "no_loss", TERMS=3, DEPOSED=1),
     "old-first-directory": fails("replacement", "one_vote", SPARE=1, SPARE_FOR=FOR_C, FAILING=D, FAULTS=2, VOLUMES=1, PENDING=1),
     "volume-during-bootstrap": fails("founding", "one_history", FAULTS=2, VOLUMES=1),
     "majority-with-empty-disk": fails("founding", "one_cluster", EXPECT=2),

@@ -2,6 +2,7 @@
 kvd_python_test(members SCRIPT member_test.py LABELS server)
 kvd_python_test(copies SCRIPT copies_test.py ARGUMENTS Copies LABELS server)
 kvd_python_test(copied_files SCRIPT copies_test.py ARGUMENTS OldFiles MovedFiles LABELS server)
+kvd_python_test(reverted_disks SCRIPT copies_test.py ARGUMENTS RevertedDisks SoleVoters LABELS server)
 kvd_python_test(join SCRIPT join_test.py LABELS server)
 kvd_python_test(lost_data SCRIPT lost_data_test.py LABELS server)
 kvd_python_test(headers SCRIPT headers_test.py LABELS release)

@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -56,16 +57,26 @@ def await_catching_up(server) -> None:
     wait_until(lambda: not (server.log_dir / "copied").exists(), server.log_tail, WAIT_SECONDS)
 
 
-def lose_write(cluster, kvctl, put_back, restarts: bool = True) -> None:
-    """The second member goes back to its copy `old`, so only the first has the key `lock`. All are stopped afterwards."""
+def save_copy(server) -> None:
+    server.pause()
+    shell("cp -a data old", server)
+    server.resume()
+
+
+def lose_write(cluster, kvctl, put_back, restarts: bool = True, is_seen: bool = False) -> None:
+    """The second member goes back to its copy `old`, so only the first has the key `lock`. All are stopped afterwards.
+    With `is_seen`, the third has seen the second get further than the copy."""
     complete, copied, behind = cluster.servers
-    copied.pause()
-    shell("cp -a data old", copied)
-    copied.resume()
+    if not is_seen:
+        behind.terminate()
+    save_copy(copied)
     if restarts:
         copied.terminate()
-        copied.start().wait_healthy()
-    behind.terminate()
+        copied.start().wait_healthy(WAIT_SECONDS)
+    if is_seen:
+        kvctl("put", "seen", "by all")
+        time.sleep(1)  # for a heartbeat, whose content no metric shows
+        behind.terminate()
     wait_until(lambda: kvctl.run("put", "lock", "first", endpoints=complete.endpoint).returncode == 0, "a write", WAIT_SECONDS)
     copied.kill()
     complete.terminate()
@@ -75,6 +86,11 @@ def lose_write(cluster, kvctl, put_back, restarts: bool = True) -> None:
 def revert_disk(server) -> None:
     shell("rm -r data; mv old data", server)
     server.hide_copy()
+
+
+def recover(server) -> None:
+    subprocess.run([testenv.binary("kvd"), "recover", "--data-dir", server.data_dir], check=True, capture_output=True)
+    server.start().wait_healthy(WAIT_SECONDS)
 
 
 class OldFiles(unittest.TestCase):
@@ -104,6 +120,119 @@ class OldFiles(unittest.TestCase):
 
     def test_of_a_release_that_records_no_inodes(self):
         self.assert_no_write_is_lost("rm -r data old/member/wal/inodes; mv old data")
+
+
+class RevertedDisks(unittest.TestCase):
+    def test_the_member_waits_for_the_one_that_has_the_writes(self):
+        def write_over_the_files(server) -> None:
+            shell("cp -a old/. data", server)
+
+        for put_back in (revert_disk, write_over_the_files):
+            with self.subTest(put_back.__name__), started_cluster(3) as (cluster, kvctl):
+                complete, reverted, behind = cluster.servers
+                lose_write(cluster, kvctl, put_back, restarts=False, is_seen=True)
+                behind.start()
+                reverted.start().wait_for_log("event=log-reverted")
+                reverted.wait_for_log("run kvd recover")
+                self.assertFalse(behind.is_healthy())
+                self.assertIn("run kvd recover", " ".join(kvctl.run("doctor", endpoints=behind.endpoint).stdout.split()))
+                complete.start()
+                wait_until(lambda server=reverted: server.metric("kvd_log_reverted") == 0, reverted.log_tail, WAIT_SECONDS)
+                self.assertEqual(kvctl("get", "lock", "--print-value-only", endpoints=reverted.endpoint), "first\n")
+
+    def test_a_recovery_ends_the_wait_for_a_lost_voter(self):
+        with started_cluster(3) as (cluster, kvctl):
+            _, reverted, behind = cluster.servers
+            lose_write(cluster, kvctl, revert_disk, is_seen=True)
+            behind.start()
+            reverted.start().wait_for_log("event=log-reverted")
+            reverted.terminate()
+            behind.terminate()
+            recover(behind)
+            self.assertEqual(kvctl("get", "seen", "--print-value-only", endpoints=behind.endpoint), "by all\n")
+
+
+class SoleVoters(unittest.TestCase):
+    """The first member goes back to a copy from before the other two were added."""
+
+    def grow(self, cluster, kvctl, is_stopped: bool = False):
+        first = cluster.servers[0]
+        kvctl("put", "setting", "old")
+        if is_stopped:
+            first.terminate()
+            shell("cp -a data old", first)
+            first.start().wait_healthy()
+        else:
+            save_copy(first)
+        for name in ("second", "third"):
+            server = add_server(cluster, name)
+            join(server, kvctl("member", "add", name, url(server), endpoints=first.endpoint))
+            kvctl("wait", "member", name, "voter", endpoints=first.endpoint)
+        kvctl("put", "setting", "new")
+        first.terminate()
+        second = cluster.servers[1]
+        wait_until(lambda: kvctl.run("put", "lock", "second", endpoints=second.endpoint).returncode == 0, "a write", WAIT_SECONDS)
+        return cluster.servers
+
+    def assert_catches_up(self, kvctl, first) -> None:
+        first.start().wait_healthy(WAIT_SECONDS)
+        self.assertEqual(kvctl("get", "setting", "--print-value-only", endpoints=first.endpoint), "new\n")
+        await_catching_up(first)
+
+    def test_a_copy_waits_for_the_others_to_call(self):
+        for is_stopped in (False, True):
+            with self.subTest(is_stopped), started_cluster(1) as (cluster, kvctl):
+                first, _, _ = self.grow(cluster, kvctl, is_stopped)
+                shell("rm -r data; cp -a old data", first)
+                self.assert_catches_up(kvctl, first)
+
+    def test_a_reverted_disk_asks_the_members_in_its_settings(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first, _, third = self.grow(cluster, kvctl)
+            revert_disk(first)
+            first.initial_cluster = third.initial_cluster
+            self.assert_catches_up(kvctl, first)
+
+    def test_one_that_has_led_stops_when_it_hears_of_the_others(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first, second, third = self.grow(cluster, kvctl, is_stopped=True)
+            revert_disk(first)
+            second.pause()
+            third.pause()
+            first.start().wait_healthy()
+            kvctl("put", "lock", "first", "--if-absent", endpoints=first.endpoint)
+            second.resume()
+            third.resume()
+            self.assertEqual(first.wait_exit(WAIT_SECONDS), DAMAGED)
+            self.assertIn("has led as the only voter", first.log_tail(3))
+            self.assertEqual(first.start().wait_exit(WAIT_SECONDS), DAMAGED)
+            second.wait_healthy(WAIT_SECONDS)
+            self.assertEqual(kvctl("get", "lock", "--print-value-only", endpoints=second.endpoint), "second\n")
+
+    def test_status_and_doctor_report_two_leaders_that_cannot_reach_each_other(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first, second, _ = self.grow(cluster, kvctl)
+            revert_disk(first)
+            first.flags += (f"--listen-peer-urls=http://127.0.0.1:{free_port()}",)
+            first.start().wait_healthy()
+            for command in ("status", "doctor"):
+                for endpoints in (second.endpoint, f"{first.endpoint},{second.endpoint}"):
+                    result = kvctl.run(command, endpoints=endpoints)
+                    self.assertEqual(result.returncode, 1, result.stdout)
+                    self.assertIn("the cluster has 2 leaders", result.stdout)
+
+    def test_a_recovery_lets_it_go_on_if_the_others_are_lost(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first, second, third = self.grow(cluster, kvctl)
+            shell("rm -r data; cp -a old data", first)
+            third.kill()
+            wait_until(lambda: second.metric("etcd_server_has_leader") == 0, "no leader", WAIT_SECONDS)
+            first.start().wait_for_log("event=log-reverted")
+            first.wait_for_log("run kvd recover")
+            second.kill()
+            first.terminate()
+            recover(first)
+            self.assertEqual(kvctl("get", "setting", "--print-value-only", endpoints=first.endpoint), "old\n")
 
 
 class MovedFiles(unittest.TestCase):

@@ -333,6 +333,45 @@ TEST(SimulatedNodes, OneThatHasLostItsIdentityRepairsItself) {
   });
 }
 
+TEST(SimulatedNodes, ARevertedDiskDoesNotHelpToElectALeaderThatLacksCommands) {
+  for_seeds(3, [](World& world) {
+    ASSERT_TRUE(bootstrap(world, 3));
+    Host& complete = world.host(1);
+    Host& reverted = world.host(2);
+    Host& witness = world.host(3);
+    const auto snapshot = reverted.disk.image();
+    ASSERT_TRUE(writes(complete));
+    world.run_for(2 * kSecond);
+    witness.stop();
+    ASSERT_TRUE(writes(complete));
+    complete.stop();
+    reverted.stop();
+    reverted.disk.restore(snapshot);
+    reverted.start();
+    witness.start();
+    EXPECT_FALSE(writes(witness, 15 * kSecond));
+    EXPECT_TRUE(bootstrap(world, 3));
+  });
+}
+
+TEST(SimulatedNodes, ANodeFromBeforeTheClusterGrewCatchesUp) {
+  for_seeds(1, [](World& world) {
+    expect_majority(world);
+    ASSERT_TRUE(bootstrap(world, 1));
+    Host& first = world.host(1);
+    const auto snapshot = first.disk.image();
+    ASSERT_TRUE(add_voter(world, 2) && add_voter(world, 3));
+    first.stop();
+    ASSERT_TRUE(writes(world.host(2)));
+    first.disk.restore(snapshot);
+    first.options.members = world.host(3).options.members;
+    first.options.bootstrap_expect = 0;
+    first.start();
+    EXPECT_TRUE(writes(first) && gets_vote(first));
+    EXPECT_EQ(first.node()->driver().membership().voters.size(), 3U);
+  });
+}
+
 TEST(SimulatedNodes, IncompleteDirectoriesAreRefusedAndOldCopiesAreSetAside) {
   for_seeds(3, [](World& world) {
     ASSERT_TRUE(bootstrap(world, 3));

@@ -484,12 +484,12 @@ std::function<void()> Participant::on_copy_caught_up() {
   };
 }
 
-/// The others reconnect at least once in reconnect_delay_max. A cluster that this start has bootstrapped has
-/// no past.
+/// The others reconnect at least once in reconnect_delay_max. If this member has moved, they must first learn
+/// its URLs, which takes as long again. A cluster that this start has bootstrapped has no past.
 std::chrono::milliseconds Participant::sole_voter_wait() const {
   const bool may_have_grown = is_copy_ || !peer_urls_in_settings(config_).empty();
   if (!may_have_grown || config_.now() < probation_end_) return {};
-  return scaled(config_, 2 * config_.limits.reconnect_delay_max);
+  return scaled(config_, (has_new_urls() ? 4 : 2) * config_.limits.reconnect_delay_max);
 }
 
 /// Comes before maintain_copy(), whose advice would not help: these files are known to be old.

@@ -187,11 +187,14 @@ class SoleVoters(unittest.TestCase):
                 self.assert_catches_up(kvctl, first)
 
     def test_a_reverted_disk_asks_the_members_in_its_settings(self):
-        with started_cluster(1) as (cluster, kvctl):
-            first, _, third = self.grow(cluster, kvctl)
-            revert_disk(first)
-            first.initial_cluster = third.initial_cluster
-            self.assert_catches_up(kvctl, first)
+        for has_moved in (False, True):
+            with self.subTest(has_moved), started_cluster(1) as (cluster, kvctl):
+                first, _, _ = self.grow(cluster, kvctl)
+                revert_disk(first)
+                if has_moved:
+                    first.peer_port = free_port()
+                first.initial_cluster = ",".join(f"{one.name}=http://127.0.0.1:{one.peer_port}" for one in cluster.servers)
+                self.assert_catches_up(kvctl, first)
 
     def test_one_that_has_led_stops_when_it_hears_of_the_others(self):
         with started_cluster(1) as (cluster, kvctl):

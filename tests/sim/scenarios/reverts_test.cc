@@ -82,7 +82,9 @@ TEST(Reverts, AWitnessNeedNotBeTheCandidate) {
     s.crash_all();
     s.cluster().network().cut_both(witness.self(), reverted.self());
     for (Node* node : {&reverted, &witness, &candidate}) s.cluster().restart(*node);
+    witness.set_clock_rate(100'000);  // so that it starts no election, and only answers
     EXPECT_FALSE(gets_leader_soon(s));
+    witness.set_clock_rate(1000);
   });
 }
 
@@ -127,8 +129,8 @@ TEST(Reverts, ASoleVoterAtANewAddressFindsTheMembersInItsSettings) {
 }
 
 /// The old log does not name the voter that has the last writes.
-TEST(Reverts, AFormerSoleVoterWaitsForTheVotersThatACandidateNames) {
-  for_seeds(1, [](Scenario& s) {
+void revert_sole_voter_without_leader(bool is_copy) {
+  for_seeds(1, [is_copy](Scenario& s) {
     Node& first = s.leader();
     const Node::DiskCopy copy = copy_when_idle(s, first);
     for (int added = 0; added < 2; ++added) s.await_voter(s.add_member());
@@ -138,13 +140,21 @@ TEST(Reverts, AFormerSoleVoterWaitsForTheVotersThatACandidateNames) {
     s.crash(behind);
     s.put_to_leader(5);
     first.crash_and_restore(copy);
-    first.host().disk().replace_by_copy();
+    if (is_copy) first.host().disk().replace_by_copy();
     s.crash_all();
     s.cluster().restart(behind);
     s.wait_election_timeouts(1);
-    s.cluster().restart(first);
+    is_copy ? s.cluster().restart(first) : s.cluster().servers().rotate_addresses({&first});
     EXPECT_FALSE(gets_leader_soon(s));
   });
+}
+
+TEST(Reverts, AFormerSoleVoterWaitsForTheVotersThatACandidateNames) {
+  revert_sole_voter_without_leader(true);
+}
+
+TEST(Reverts, AFormerSoleVoterDoesNotLeadOnceACandidateHasCalled) {
+  revert_sole_voter_without_leader(false);
 }
 
 /// The copy knows one of the others as a learner, and sends it entries. Its restarts take it to the term of

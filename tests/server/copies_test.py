@@ -57,6 +57,10 @@ def await_catching_up(server) -> None:
     wait_until(lambda: not (server.log_dir / "copied").exists(), server.log_tail, WAIT_SECONDS)
 
 
+def await_write(kvctl, server, key: str, value: str) -> None:
+    wait_until(lambda: kvctl.run("put", key, value, endpoints=server.endpoint).returncode == 0, "a write", WAIT_SECONDS)
+
+
 def save_copy(server) -> None:
     server.pause()
     shell("cp -a data old", server)
@@ -69,6 +73,7 @@ def lose_write(cluster, kvctl, put_back, restarts: bool = True, is_seen: bool = 
     complete, copied, behind = cluster.servers
     if not is_seen:
         behind.terminate()
+        await_write(kvctl, complete, "before", "the copy")  # so that the copy has the term of a new leader
     save_copy(copied)
     if restarts:
         copied.terminate()
@@ -77,7 +82,7 @@ def lose_write(cluster, kvctl, put_back, restarts: bool = True, is_seen: bool = 
         kvctl("put", "seen", "by all")
         time.sleep(1)  # for a heartbeat, whose content no metric shows
         behind.terminate()
-    wait_until(lambda: kvctl.run("put", "lock", "first", endpoints=complete.endpoint).returncode == 0, "a write", WAIT_SECONDS)
+    await_write(kvctl, complete, "lock", "first")
     copied.kill()
     complete.terminate()
     put_back(copied)
@@ -170,8 +175,7 @@ class SoleVoters(unittest.TestCase):
             kvctl("wait", "member", name, "voter", endpoints=first.endpoint)
         kvctl("put", "setting", "new")
         first.terminate()
-        second = cluster.servers[1]
-        wait_until(lambda: kvctl.run("put", "lock", "second", endpoints=second.endpoint).returncode == 0, "a write", WAIT_SECONDS)
+        await_write(kvctl, cluster.servers[1], "lock", "second")
         return cluster.servers
 
     def assert_catches_up(self, kvctl, first) -> None:
@@ -324,7 +328,7 @@ class Copies(unittest.TestCase):
     def test_a_snapshot_does_not_replace_the_only_copy_of_writes(self):
         with started_cluster(3, flags=SHORT_LOG) as (cluster, kvctl):
             complete, reverted, behind = cluster.servers
-            lose_write(cluster, kvctl, revert_disk)
+            lose_write(cluster, kvctl, revert_disk, restarts=False)
             reverted.start()
             behind.start().wait_healthy(WAIT_SECONDS)
             with Api(behind.endpoint) as api:
@@ -338,7 +342,7 @@ class Copies(unittest.TestCase):
     def test_a_member_stops_if_a_reverted_disk_has_cost_the_cluster_its_entries(self):
         with started_cluster(3) as (cluster, kvctl):
             complete, copied, behind = cluster.servers
-            lose_write(cluster, kvctl, revert_disk)
+            lose_write(cluster, kvctl, revert_disk, restarts=False)
             copied.start()
             behind.start()
             kvctl("put", "lock", "second", "--if-absent")

@@ -285,8 +285,10 @@ bool Servers::has_data(Machine& machine) {
 bool Servers::may_lose(const Machine& machine) {
   if (cluster_.options().faults.is_careless) {
     // There are no backups, so a recovery needs a member that has a state.
-    // One that has been removed stops as soon as it has applied that.
-    const auto stays = [](const Node& member) {
+    // One that has been removed stops as soon as it learns that.
+    const raft::Membership committed = cluster_.raft().committed_configuration().members;
+    const auto stays = [&](const Node& member) {
+      if (!committed.voters.empty() && !committed.has(member.self())) return false;
       return !member.running() || member.membership().voters.empty() ||
              raft::is_in(member.membership().voters, member.self()) ||
              member.membership().is_learner(member.self());

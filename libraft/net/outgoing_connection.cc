@@ -243,6 +243,7 @@ void OutgoingConnection::on_hello(std::string_view body) {
     return close_with_error("the signature in its handshake is invalid");
   if (has_proofs) peer_.key = hello->key;
   if (close_if_refused()) return;
+  version_ = std::min(hello->newest, kPeerProtocolNewest);
   if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
   if (stats_->is_other_process(hello->process))
     return close_with_error("a second process responds as this member");

@@ -149,6 +149,10 @@ void RaftChecks::check_step(NodeId node, const CoreState& before, const raft::Co
   if (before.membership != core.membership() || before.status.role != after.role)
     voters_.insert(core.membership().voters.begin(), core.membership().voters.end());
   check_confirmations(node, before, core);
+  if (after.is_reverted && !before.status.is_reverted) {
+    coverage_.hit(CoverageEvent::kRevertNoticed);
+    if (!replaced_disks_.contains(node)) fail(node, "takes its log for a reverted one");
+  }
   if (verdict_.is_forked()) return;
   if (core.membership().joint() && !before.membership.joint())
     coverage_.hit(CoverageEvent::kJointConfiguration);
@@ -230,8 +234,11 @@ void RaftChecks::check_commit(NodeId node, const CoreState& before, const raft::
     if (index > highest_committed()) {
       check_new_commit(node, before, core, {index, *term});
     } else if (committed_[index.value()].term != *term) {
-      fail(node, "commits " + text({index, *term}) + ", but the committed entry is " +
-                     text({index, committed_[index.value()].term}));
+      const std::string what = "commits " + text({index, *term}) + ", but the committed entry is " +
+                               text({index, committed_[index.value()].term});
+      // A deposed leader may count an acknowledgement that was under way when its sender forgot the entry.
+      const bool is_deposed = before.status.term < committed_[index.value()].leader;
+      is_deposed && *term <= before.status.term ? break_promise(node, what) : fail(node, what);
     }
   }
 }

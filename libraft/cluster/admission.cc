@@ -73,6 +73,7 @@ std::optional<Refusal> Admission::judge(const PeerProof& peer, const std::vector
   // A removed member has no row, but its vote may be needed until the configuration has changed.
   const bool is_leaving = row == nullptr && facts_.configuration().has(peer.member);
   if (row == nullptr && !is_learned && !is_leaving) {
+    if (!was_member(peer.member)) unknown_ = peer.member;
     return Refusal{RefusalCode::kUnknownMember,
                    formatted("member {} is not known here yet; if it was added while this member was down, "
                              "start a member that knows both, or start this one once with {}",
@@ -159,7 +160,12 @@ bool Admission::learn(const PeerProof& sender, const std::string& url, const std
       sender.has_certificate || (!sender.key.empty() && (std::ranges::any_of(members, is_sender) ||
                                                          std::ranges::any_of(learned_, is_learned_sender)));
   const bool is_first = members.empty() && says_closed && !was_told_closed_.exchange(true);
-  if (!is_member && !is_first) return !is_checked;
+  if (!is_member && !is_first) {
+    for (const MemberInfo& member : listed) {
+      if (is_checked && !was_member(member.id)) unknown_ = member.id;
+    }
+    return !is_checked;
+  }
   for (const MemberInfo& member : listed) {
     const MemberInfo* const row = find_member(members, member.id);
     // The sender may be behind, so a missing key must not replace one that is known.
@@ -167,6 +173,15 @@ bool Admission::learn(const PeerProof& sender, const std::string& url, const std
     if (row == nullptr || row->key != member.key) set_within_limit(learned_, member.id, member.key);
   }
   return true;
+}
+
+bool Admission::was_member(NodeId id) const {
+  return std::ranges::contains(facts_.members(), id, &MemberInfo::id) || is_in(facts_.removed_members(), id);
+}
+
+std::optional<NodeId> Admission::unknown_member() const {
+  const std::lock_guard lock(mutex_);
+  return unknown_ && !was_member(*unknown_) ? unknown_ : std::nullopt;
 }
 
 std::vector<NodeId> Admission::waiting(Time now) const {

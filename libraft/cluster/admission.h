@@ -83,10 +83,15 @@ class RAFT_EXPORT Admission {
   /// The member table has changed. A removed member loses its row, but needs its key for a little longer.
   void remember(const std::vector<MemberInfo>& members);
 
+  /// A server that has claimed to be a member, or was listed as one, but that the table has never had. It has
+  /// proved nothing, but it may be the only sign that the table is from an old copy.
+  [[nodiscard]] std::optional<NodeId> unknown_member() const;
+
   /// The members in whose place a server with an unknown key is waiting.
   [[nodiscard]] std::vector<NodeId> waiting(Time now) const;
 
  private:
+  [[nodiscard]] bool was_member(NodeId id) const;
   [[nodiscard]] bool checks_handshakes() const;
   [[nodiscard]] std::optional<Refusal> judge(const PeerProof& peer, const std::vector<MemberInfo>& members);
 
@@ -100,6 +105,7 @@ class RAFT_EXPORT Admission {
   std::map<NodeId, Time> refused_at_;
   std::map<NodeId, std::uint64_t> nonces_;  // see found_at_address()
   std::set<NodeId> to_ask_;
+  std::optional<NodeId> unknown_;  // the last one
 };
 
 }  // namespace raft

@@ -7,6 +7,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/format.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/cluster/peer_schemes.h"
@@ -513,6 +514,14 @@ Result<Finding> Participant::keep_running() {
   peers_->look_up(replica_->has_leader(),
                   std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()), admission(),
                   known.empty() ? list_.members : known, config_.now());
+  if (const auto other = forgotten_member(); other && !is_replaying_log()) {
+    return fail(
+        ErrorCode::kCorruption, config_.data_dir,
+        formatted(
+            "member {} of this cluster is unknown here, so these files are from before the cluster grew; "
+            "move them away, and start this member again with all members in {}",
+            describe(*other), config_.wording.initial_cluster));
+  }
   return Finding::kNotYet;
 }
 
@@ -600,6 +609,17 @@ std::function<void()> Participant::on_copy_caught_up() {
     has_copy_caught_up_ = true;
     wake();
   };
+}
+
+/// In a store that is open to all, the messages of such a member show the core that this log is outdated
+/// (libraft/core/reverts.h). Here they are refused, and no member is left that could vouch for their sender.
+/// So this member cannot follow the cluster. It stops instead of serving as a second leader, and changes no
+/// file.
+std::optional<NodeId> Participant::forgotten_member() const {
+  const auto unknown = admission().unknown_member();
+  if (!unknown) return std::nullopt;
+  const Membership applied = replica_->configuration().members;
+  return applied.voters == std::vector{list_.self} && !applied.joint() ? unknown : std::nullopt;
 }
 
 /// The others reconnect at least once in reconnect_delay_max. If this member has moved, they must first learn

@@ -141,6 +141,9 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] std::function<void()> on_copy_caught_up();
   /// Whether the log is a copy that has not caught up with a leader yet.
   [[nodiscard]] bool is_copy() const { return is_copy_ && !has_copy_caught_up_; }
+  /// A member of a closed store that this one does not know, although it is the only voter and should know
+  /// all.
+  [[nodiscard]] std::optional<NodeId> forgotten_member() const;
   /// For DriverParts::sole_voter_wait.
   [[nodiscard]] std::chrono::milliseconds sole_voter_wait() const;
   /// The name of a file that no longer applies after a recovery or a replacement.

@@ -18,6 +18,7 @@ from open_ports_test import ADDRESS, TRUST, WithMembers, enter_namespace, free_p
 from server import Server
 from waiting import wait_until
 
+DAMAGED = 65  # the exit code
 ROOT = "--user=root:secret"
 WAITS = "does not have the key of that member"
 FAST = ("--election-timeout=500", "--heartbeat-interval=50")
@@ -98,6 +99,31 @@ class Strangers(WithClusters):
         a.terminate()
         self.as_root(a.start().wait_healthy(), "put", "key", "secret")
         self.assertFalse((a.home / "former-cluster").exists())
+
+    def test_a_copy_from_before_the_cluster_grew_serves_nothing_although_it_knows_no_other_key(self):
+        [a] = self.cluster(FAST)
+        self.succeeds(a, "put", "key", "old")
+        self.require_login(a)
+        a.terminate()
+        shutil.copytree(a.data_dir, self.directory / "copy")
+        members = a.start().wait_healthy().initial_cluster
+        for name in "bc":
+            added = self.member(name, *FAST, "--initial-cluster-state=existing")
+            url = f"http://{ADDRESS}:{added.peer_port}"
+            self.as_root(a, "member", "add", name, f"--peer-urls={url}")
+            added.initial_cluster = members = f"{members},{name}={url}"
+            added.start().wait_healthy(60)
+            self.as_root(a, "wait", "member", name, "voter")
+        self.as_root(a, "put", "key", "secret")
+        lose_disk(a)
+        shutil.move(self.directory / "copy", a.data_dir)
+        self.assertEqual(a.start().wait_exit(), DAMAGED)
+        self.assertIn("from before the cluster grew", a.log_tail(3))
+        self.assertNotIn("event=serving", a.log().rpartition("---- start")[2])
+        lose_disk(a)
+        a.initial_cluster = members
+        self.as_root(added, *shlex.split(self.assert_is_kept_out(a.start()))[1:])
+        self.await_service(a)
 
     def test_a_trusted_network_admits_a_lost_disk_and_a_new_key(self):
         _, b, c = self.closed_cluster(TRUST)

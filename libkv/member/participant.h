@@ -76,7 +76,7 @@ class KvParticipant final : public raft::Participant {
                                               const std::stop_token& stop) override;
   std::optional<raft::Damage> find_damage_behind(const raft::Error& error) override;
   bool is_replaying_log() const override {
-    return server_->members().size() == 1 && server_->status().applied < storage_->log().initial_state().last;
+    return server_->status().applied < storage_->log().initial_state().last;
   }
   raft::Result<bool> order_rejoin(const std::vector<std::string>& urls) override;
   raft::Result<void> request_repair(const raft::RepairRequest& request) override;

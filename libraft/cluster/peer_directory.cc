@@ -66,8 +66,10 @@ bool PeerDirectory::is_configured(NodeId id) const {
 /// applied configuration. Until then their votes may be needed, and they must still be informed of their
 /// removal. Requires the lock.
 void PeerDirectory::notify() {
-  is_one_of_two_ = membership_.voters.size() == 2 && is_in(membership_.voters, self_) &&
-                   !membership_.joint() && membership_ == applied_.configuration;
+  const bool is_settled_voter =
+      is_in(membership_.voters, self_) && !membership_.joint() && membership_ == applied_.configuration;
+  is_one_of_two_ = is_settled_voter && membership_.voters.size() == 2;
+  is_sole_voter_ = is_settled_voter && membership_.voters.size() == 1;
   std::erase_if(reported_urls_, [this](const auto& one) {
     return is_in(applied_.removed_members, one.first) && !is_configured(one.first);
   });

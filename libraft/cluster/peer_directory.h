@@ -47,6 +47,8 @@ class RAFT_EXPORT PeerDirectory {
   /// Whether this is one of two voters, and the newest configuration is the applied one. Takes no lock, so
   /// the transport may call it.
   [[nodiscard]] bool is_one_of_two() const { return is_one_of_two_; }
+  /// The same for the only voter.
+  [[nodiscard]] bool is_sole_voter() const { return is_sole_voter_; }
   [[nodiscard]] bool is_learner() const { return learner_.load(std::memory_order_relaxed); }
   [[nodiscard]] bool is_removed() const { return removed_.load(std::memory_order_relaxed); }
 
@@ -59,6 +61,7 @@ class RAFT_EXPORT PeerDirectory {
   std::atomic<bool> learner_ = false;
   std::atomic<bool> removed_ = false;
   std::atomic<bool> is_one_of_two_ = false;
+  std::atomic<bool> is_sole_voter_ = false;
   mutable std::mutex mutex_;  // guards the following members; held while the owner is notified
   AppliedState applied_;
   std::map<NodeId, std::vector<std::string>> reported_urls_;  // at most kMembersMax

@@ -1,4 +1,5 @@
 // Elections: how a candidate asks for votes, and how members in any role answer it.
+#include <algorithm>
 #include <utility>
 
 #include "libraft/core/handlers.h"
@@ -17,6 +18,18 @@ VoteReply vote_reply(const SharedState& shared, Term term, bool pre_vote, bool g
   return {.term = term, .pre_vote = pre_vote, .granted = granted, .stored = shared.stored.voters};
 }
 
+/// Every stored entry is committed. A candidate that lacks one can only get a quorum with the help of a
+/// reverted voter, which may have voted before anybody could tell it. If all voters agree, nobody has that
+/// entry any more.
+bool is_known_to_be_behind(const Candidate& candidate, const SharedState& shared) {
+  const auto is_missing = [&](const StoredEntry& one) {
+    return !is_log_up_to_date(shared.log.last(), one.entry);
+  };
+  const auto has_granted = [&](NodeId id) { return candidate.votes.contains(id) && candidate.votes.at(id); };
+  return std::ranges::any_of(shared.stored.voters, is_missing) &&
+         !std::ranges::all_of(shared.membership().voters, has_granted);
+}
+
 /// Returns the next role if the votes received so far decide the election.
 RoleChange count_votes(Candidate& candidate, SharedState& shared) {
   const auto voted = [&](NodeId id, bool wanted) {
@@ -26,6 +39,7 @@ RoleChange count_votes(Candidate& candidate, SharedState& shared) {
   if (quorum_of(shared.membership(), [&](NodeId id) { return voted(id, true); })) {
     if (!may_elect(shared, candidate.pre_vote ? shared.term().next() : shared.term(), shared.log.last()))
       return std::nullopt;
+    if (is_known_to_be_behind(candidate, shared)) return std::nullopt;
     return candidate.pre_vote ? campaign(shared, Campaign::kElection)
                               : make_leader(shared, candidate.predecessor);
   }

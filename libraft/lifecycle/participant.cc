@@ -246,6 +246,7 @@ Result<Finding> Participant::open_and_run() {
     probation_end_ = config_.now() + kProbation;
     RETURN_IF_ERROR(open_peer_port());
   }
+  may_have_grown_ = (is_copy_ || !peer_urls_in_settings(config_).empty()) && config_.now() >= probation_end_;
   peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
   ASSIGN_OR_RETURN(replica_, start_replica());
   if (repairs_.fetches_state() && replica_->members().empty()) {
@@ -519,7 +520,8 @@ Result<Finding> Participant::keep_running() {
         ErrorCode::kCorruption, config_.data_dir,
         formatted(
             "member {} of this cluster is unknown here, so these files are from before the cluster grew; "
-            "move them away, and start this member again with all members in {}",
+            "if the other members run, move the files away, and start this member again with all members in "
+            "{}",
             describe(*other), config_.wording.initial_cluster));
   }
   return Finding::kNotYet;
@@ -616,17 +618,14 @@ std::function<void()> Participant::on_copy_caught_up() {
 /// So this member cannot follow the cluster. It stops instead of serving as a second leader, and changes no
 /// file.
 std::optional<NodeId> Participant::forgotten_member() const {
-  const auto unknown = admission().unknown_member();
-  if (!unknown) return std::nullopt;
-  const Membership applied = replica_->configuration().members;
-  return applied.voters == std::vector{list_.self} && !applied.joint() ? unknown : std::nullopt;
+  if (!may_have_grown_ || !replica_->membership().peers().is_sole_voter()) return std::nullopt;
+  return admission().unknown_member();
 }
 
 /// The others reconnect at least once in reconnect_delay_max. If this member has moved, they must first learn
 /// its URLs, which takes as long again. A cluster that this start has bootstrapped has no past.
 std::chrono::milliseconds Participant::sole_voter_wait() const {
-  const bool may_have_grown = is_copy_ || !peer_urls_in_settings(config_).empty();
-  if (!may_have_grown || config_.now() < probation_end_) return {};
+  if (!may_have_grown_) return {};
   return scaled(config_, (has_new_urls() ? 4 : 2) * config_.limits.reconnect_delay_max);
 }
 

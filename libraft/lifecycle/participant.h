@@ -266,7 +266,8 @@ class RAFT_EXPORT Participant {
   std::optional<Clock::time_point>
       leaves_at_;  // after its removal, unless a member says whether it is replaced
   bool has_asked_leader_ = false;
-  bool is_copy_ = false;  // MemberDirectory::copied_file() exists
+  bool is_copy_ = false;         // MemberDirectory::copied_file() exists
+  bool may_have_grown_ = false;  // the cluster may have more members than the files say
   Clock::time_point next_copy_warning_;
 
   // Set by other threads.

@@ -67,6 +67,16 @@ TEST(StoredEntries, ALeaderRecordsOnlyCommittedOnesAndNeedsNoDeadVoter) {
   EXPECT_EQ(writes[0].stored.value().voters, (std::vector<StoredEntry>{{kOwn, first}, {kSecond, first}}));
 }
 
+TEST(StoredEntries, ACandidateThatLearnsOfOneThatItLacksDoesNotWin) {
+  Core core(start_with({kOwn, kSecond, kThird}));
+  while (core.status().role != RoleName::kPreCandidate) pass_ticks(core, 1);
+  pass_ticks(core, 1, VoteReply{Term(4), true, true});
+  static_cast<void>(
+      deliver(core, kThird, VoteReply{Term(3), true, false, {{kSecond, kLater}, {kThird, kLater}}}));
+  pass_ticks(core, 1, VoteReply{Term(4), false, true});
+  EXPECT_EQ(core.status().role, RoleName::kCandidate);
+}
+
 TEST(StoredEntries, AFollowerWritesThemWithItsNextEntries) {
   Core core(start_with({kOwn, kSecond, kThird}));
   const std::vector<StoredEntry> stored{{kThird, kEnd}};

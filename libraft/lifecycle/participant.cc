@@ -616,7 +616,7 @@ std::function<void()> Participant::on_copy_caught_up() {
 /// In a store that is open to all, the messages of such a member show the core that this log is outdated
 /// (libraft/core/reverts.h). Here they are refused, and no member is left that could vouch for their sender.
 /// So this member cannot follow the cluster. It stops instead of serving as a second leader, and changes no
-/// file.
+/// file. Anybody can claim to be such a member, so a server without a reason to doubt its files ignores that.
 std::optional<NodeId> Participant::forgotten_member() const {
   if (!may_have_grown_ || !replica_->membership().peers().is_sole_voter()) return std::nullopt;
   return admission().unknown_member();

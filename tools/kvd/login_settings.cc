@@ -87,7 +87,7 @@ void check_login(const std::vector<std::string>& settings, CheckedConfig& checke
       config.initial_cluster.size() <= 1)
     has_login = false;
   if (!has_login.has_value()) {
-    checked.config.error_without_login = missing_login_error(settings);
+    checked.parsed.error_without_login = missing_login_error(settings);
     checked.warnings.push_back(
         raft::formatted("the settings ask for a login ({}); this member will stop if its cluster needs none",
                         raft::joined(settings, ", ")));

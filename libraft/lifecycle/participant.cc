@@ -42,6 +42,10 @@ constexpr std::chrono::seconds kRepairRetryInterval{3};
 /// How long a removed member keeps asking whether it has a successor, if nobody can tell.
 constexpr std::chrono::seconds kSuccessorWaitMax{10};
 
+bool verifies_all_callers(const ClusterConfig& config) {
+  return verifies_peers(config.tls) && std::ranges::all_of(config.listen_peer_urls, &Url::has_tls);
+}
+
 /// Whether a stage needs a participant that has nothing open.
 bool begins_attempt(Stage stage) {
   return stage == Stage::kPreparing || stage == Stage::kRepairing;
@@ -454,9 +458,7 @@ bool Participant::knows_members() const {
 void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted) {
   // Without certificates, the caller may be any stranger, who must not be able to stop a closed store that is
   // in use.
-  const bool is_verified =
-      verifies_peers(config_.tls) && std::ranges::all_of(config_.listen_peer_urls, &Url::has_tls);
-  if (!is_verified && admission().is_closed() && replica_->has_data()) return;
+  if (!verifies_all_callers(config_) && admission().is_closed() && replica_->has_data()) return;
   // A program may add its former peers again at once. They belong to the other cluster, so they never vote
   // here.
   const bool is_sought =
@@ -616,9 +618,11 @@ std::function<void()> Participant::on_copy_caught_up() {
 /// In a store that is open to all, the messages of such a member show the core that this log is outdated
 /// (libraft/core/reverts.h). Here they are refused, and no member is left that could vouch for their sender.
 /// So this member cannot follow the cluster. It stops instead of serving as a second leader, and changes no
-/// file. Anybody can claim to be such a member, so a server without a reason to doubt its files ignores that.
+/// file. Without a certificate, anybody can claim to be such a member, so that only counts if there is a
+/// reason to doubt the files.
 std::optional<NodeId> Participant::forgotten_member() const {
-  if (!may_have_grown_ || !replica_->membership().peers().is_sole_voter()) return std::nullopt;
+  const bool believes_callers = may_have_grown_ || verifies_all_callers(config_);
+  if (!believes_callers || !replica_->membership().peers().is_sole_voter()) return std::nullopt;
   return admission().unknown_member();
 }
 

@@ -174,11 +174,12 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
       return refuse(hello, {RefusalCode::kRemoved,
                             "member " + describe(hello.sender) + " was removed from the cluster"});
     }
-    if (!context_.is_member_certificate(*stream_))
-      return refuse(hello, {RefusalCode::kSender, describe_foreign_certificate()});
+    const bool has_foreign_certificate = !context_.is_member_certificate(*stream_);
     proof_.member = hello.sender;
-    proof_.has_certificate = context_.has_verified(*stream_);
-    if (const auto refusal = context_.refusal_of(proof_)) {
+    proof_.has_certificate = context_.has_verified(*stream_) && !has_foreign_certificate;
+    const auto refusal = context_.refusal_of(proof_);  // in any case, so that the owner learns of the caller
+    if (has_foreign_certificate) return refuse(hello, {RefusalCode::kSender, describe_foreign_certificate()});
+    if (refusal) {
       if (refusal->code != RefusalCode::kAddress) return refuse(hello, *refusal);
       // This is how a new member begins. It calls again as soon as this one has called it.
       context_.on_peer_connected(hello.sender);

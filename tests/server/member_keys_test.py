@@ -125,6 +125,27 @@ class Strangers(WithClusters):
         self.as_root(added, *shlex.split(self.assert_is_kept_out(a.start()))[1:])
         self.await_service(a)
 
+    def test_a_reverted_first_member_believes_callers_with_certificates_for_hosts_that_it_has_forgotten(self):
+        def with_tls(name: str, host: str, members: str) -> Server:
+            server = self.member(name, *FAST, *self.authority.issue(name, f"IP:{host}").flags("peer-"))
+            url = f"https://{host}:{server.peer_port}"
+            server.flags += (f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}")
+            server.initial_cluster = f"{members}{name}={url}"
+            return server
+
+        a = with_tls("a", ADDRESS, "").start().wait_healthy()
+        self.require_login(a)
+        a.terminate()
+        shutil.copytree(a.data_dir, self.directory / "copy")
+        b = with_tls("b", "127.0.0.2", a.initial_cluster + ",")
+        b.flags += ("--initial-cluster-state=existing",)
+        self.as_root(a.start().wait_healthy(), "member", "add", "b", f"--peer-urls={b.initial_cluster.rpartition('=')[2]}")
+        b.start().wait_healthy(60)
+        lose_disk(a)
+        shutil.move(self.directory / "copy", a.data_dir)
+        a.hide_copy()
+        self.assertEqual(a.start().wait_exit(), DAMAGED)
+
     def test_a_trusted_network_admits_a_lost_disk_and_a_new_key(self):
         _, b, c = self.closed_cluster(TRUST)
         lose_disk(c)

@@ -73,7 +73,6 @@ std::optional<Refusal> Admission::judge(const PeerProof& peer, const std::vector
   // A removed member has no row, but its vote may be needed until the configuration has changed.
   const bool is_leaving = row == nullptr && facts_.configuration().has(peer.member);
   if (row == nullptr && !is_learned && !is_leaving) {
-    if (!was_member(peer.member)) unknown_ = peer.member;
     return Refusal{RefusalCode::kUnknownMember,
                    formatted("member {} is not known here yet; if it was added while this member was down, "
                              "start a member that knows both, or start this one once with {}",
@@ -177,6 +176,11 @@ bool Admission::learn(const PeerProof& sender, const std::string& url, const std
 
 bool Admission::was_member(NodeId id) const {
   return std::ranges::contains(facts_.members(), id, &MemberInfo::id) || is_in(facts_.removed_members(), id);
+}
+
+void Admission::note_claim(NodeId id) {
+  const std::lock_guard lock(mutex_);
+  if (!was_member(id)) unknown_ = id;
 }
 
 std::optional<NodeId> Admission::unknown_member() const {

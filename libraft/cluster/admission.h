@@ -83,8 +83,10 @@ class RAFT_EXPORT Admission {
   /// The member table has changed. A removed member loses its row, but needs its key for a little longer.
   void remember(const std::vector<MemberInfo>& members);
 
-  /// A server that has claimed to be a member, or was listed as one, but that the table has never had. It has
-  /// proved nothing, but it may be the only sign that the table is from an old copy.
+  /// A server that was not believed has named this member of the cluster.
+  void note_claim(NodeId id);
+  /// One of those that the table has never had. That proves nothing, but it may be the only sign that the
+  /// table is from an old copy.
   [[nodiscard]] std::optional<NodeId> unknown_member() const;
 
   /// The members in whose place a server with an unknown key is waiting.

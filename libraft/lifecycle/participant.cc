@@ -340,6 +340,10 @@ Result<void> Participant::open_peer_port() {
   if (file && cluster_id_of(file->state.bootstrappers) == list_.cluster)
     bootstrappers_ = file->state.bootstrappers;
   options.key = key_;
+  options.on_refused_id = [this](NodeId id) {
+    admission().note_claim(id);
+    if (forgotten_member()) wake();
+  };
   options.check_peer = std::bind_front(&Participant::check_peer, this);
   options.member_list = std::bind_front(&Participant::respond_to_member_list_request, this, false);
   options.member_list_with_certificate =
@@ -517,15 +521,7 @@ Result<Finding> Participant::keep_running() {
   peers_->look_up(replica_->has_leader(),
                   std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()), admission(),
                   known.empty() ? list_.members : known, config_.now());
-  if (const auto other = forgotten_member(); other && !is_replaying_log()) {
-    return fail(
-        ErrorCode::kCorruption, config_.data_dir,
-        formatted(
-            "member {} of this cluster is unknown here, so these files are from before the cluster grew; "
-            "if the other members run, move the files away, and start this member again with all members in "
-            "{}",
-            describe(*other), config_.wording.initial_cluster));
-  }
+  if (const auto other = forgotten_member(); other && !is_replaying_log()) return stop_as_outdated(*other);
   return Finding::kNotYet;
 }
 
@@ -615,15 +611,30 @@ std::function<void()> Participant::on_copy_caught_up() {
   };
 }
 
-/// In a store that is open to all, the messages of such a member show the core that this log is outdated
-/// (libraft/core/reverts.h). Here they are refused, and no member is left that could vouch for their sender.
-/// So this member cannot follow the cluster. It stops instead of serving as a second leader, and changes no
-/// file. Without a certificate, anybody can claim to be such a member, so that only counts if there is a
-/// reason to doubt the files.
+/// If the messages of such a member arrive, they show the core that this log is outdated
+/// (libraft/core/reverts.h). But its connections are refused if its key or the host in its certificate is
+/// unknown, or if it calls a successor of this member. In a closed store without certificates, any stranger
+/// can make such a call, so it only counts if there is a reason to doubt the files.
 std::optional<NodeId> Participant::forgotten_member() const {
-  const bool believes_callers = may_have_grown_ || verifies_all_callers(config_);
-  if (!believes_callers || !replica_->membership().peers().is_sole_voter()) return std::nullopt;
-  return admission().unknown_member();
+  if (!replica_->membership().peers().is_sole_voter()) return std::nullopt;
+  const auto unknown = admission().unknown_member();
+  const bool is_believed =
+      unknown && (may_have_grown_ || verifies_all_callers(config_) || !admission().is_closed());
+  return is_believed ? unknown : std::nullopt;
+}
+
+/// This member cannot follow the cluster, so it stops instead of serving as a second leader. The file keeps
+/// it from doing that after a restart.
+Result<Finding> Participant::stop_as_outdated(NodeId forgotten) {
+  const std::string name = own_file(kLostHistoryPrefix);
+  const std::string text = formatted(
+      "member {} of this cluster is unknown here, so these files are from before the cluster grew, and must "
+      "be moved away; if "
+      "this member has accepted writes since they were put back, {}; if the other members are lost for good, "
+      "delete {} instead",
+      describe(forgotten), config_.wording.after_lost_history, config_.directory->path(name));
+  RETURN_IF_ERROR(config_.directory->write(name, text));
+  return fail(ErrorCode::kCorruption, config_.data_dir, text);
 }
 
 /// The others reconnect at least once in reconnect_delay_max. If this member has moved, they must first learn

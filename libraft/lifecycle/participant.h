@@ -141,7 +141,7 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] std::function<void()> on_copy_caught_up();
   /// Whether the log is a copy that has not caught up with a leader yet.
   [[nodiscard]] bool is_copy() const { return is_copy_ && !has_copy_caught_up_; }
-  /// A member of a closed store that this one does not know, although it is the only voter and should know
+  /// A member of the cluster that this one does not know, although it is the only voter and should know
   /// all.
   [[nodiscard]] std::optional<NodeId> forgotten_member() const;
   /// For DriverParts::sole_voter_wait.
@@ -242,6 +242,7 @@ class RAFT_EXPORT Participant {
   Result<Finding> on_removed();
   void maintain_copy();
   void warn_if_reverted();
+  Result<Finding> stop_as_outdated(NodeId forgotten);
 
   const LogSink log_;
   const WaitingSink waiting_;

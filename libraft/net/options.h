@@ -119,6 +119,8 @@ struct AsioTransportOptions {
   std::function<std::optional<Refusal>(const PeerProof&)> check_peer = {};
   /// If not null, it is called in place of `member_list` for a node whose certificate was verified.
   std::function<std::string(std::string_view request)> member_list_with_certificate = {};
+  /// Called with both member IDs in a hello of this cluster that is refused, for whatever reason.
+  std::function<void(NodeId)> on_refused_id = {};
   /// Called before on_other_cluster with the peer URLs of that member, if it has sent any.
   std::function<void(std::uint64_t cluster, const std::vector<Url>& urls)> on_other_urls = {};
 };

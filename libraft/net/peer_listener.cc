@@ -174,12 +174,11 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
       return refuse(hello, {RefusalCode::kRemoved,
                             "member " + describe(hello.sender) + " was removed from the cluster"});
     }
-    const bool has_foreign_certificate = !context_.is_member_certificate(*stream_);
+    if (!context_.is_member_certificate(*stream_))
+      return refuse(hello, {RefusalCode::kSender, describe_foreign_certificate()});
     proof_.member = hello.sender;
-    proof_.has_certificate = context_.has_verified(*stream_) && !has_foreign_certificate;
-    const auto refusal = context_.refusal_of(proof_);  // in any case, so that the owner learns of the caller
-    if (has_foreign_certificate) return refuse(hello, {RefusalCode::kSender, describe_foreign_certificate()});
-    if (refusal) {
+    proof_.has_certificate = context_.has_verified(*stream_);
+    if (const auto refusal = context_.refusal_of(proof_)) {
       if (refusal->code != RefusalCode::kAddress) return refuse(hello, *refusal);
       // This is how a new member begins. It calls again as soon as this one has called it.
       context_.on_peer_connected(hello.sender);
@@ -269,6 +268,9 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     context_.stats.handshakes_refused += 1;
     // Members of other clusters can have any ID, so they are not counted for a peer.
     if (hello.cluster_id == context_.cluster_id) context_.stats.count_refusal(hello.sender);
+    if (hello.cluster_id == context_.cluster_id && context_.on_refused_id) {
+      for (const NodeId id : {hello.sender, hello.receiver}) context_.on_refused_id(id);
+    }
     if (refusal.code == RefusalCode::kCluster && context_.on_other_urls) {
       if (const auto urls = parse_urls(hello.urls); urls && !urls->empty())
         context_.on_other_urls(hello.cluster_id, *urls);

@@ -182,8 +182,14 @@ class Backups(BackupTest):
         return self.backups, f"rclone:{self.directory}/remote"
 
     def test_a_period_whose_entries_have_no_times_is_named(self):
-        a, b, c = self.members("abc", "--bootstrap-expect=2")
+        a, b, c = self.members("abc")
+        delay = c.home / "lease-reads"  # makes it wait between the bootstrap and its first message
+        c.home.mkdir(parents=True)
+        delay.write_text("50000\n")
+        c.start()
         start([a, b])  # entries have no times until all members have shown that they can read them
+        c.kill()
+        delay.unlink()
         put(a, "first")
         self.back_up(a)
         put(a, "second")

@@ -216,6 +216,19 @@ class SoleVoters(unittest.TestCase):
             second.wait_healthy(WAIT_SECONDS)
             self.assertEqual(kvctl("get", "lock", "--print-value-only", endpoints=second.endpoint), "second\n")
 
+    def test_one_stops_for_good_when_the_others_call_its_successor(self):
+        with started_cluster(1) as (cluster, kvctl):
+            first, second, third = self.grow(cluster, kvctl, is_stopped=True)
+            shutil.rmtree(first.data_dir)
+            first.start().wait_for_log("event=member-replaced")
+            first.wait_healthy(WAIT_SECONDS).kill()
+            revert_disk(first)
+            self.assertEqual(first.start().wait_exit(WAIT_SECONDS), DAMAGED)
+            self.assertIn("from before the cluster grew", first.log_tail(3))
+            second.kill()
+            third.kill()
+            self.assertEqual(first.start().wait_exit(WAIT_SECONDS), DAMAGED)
+
     def test_status_and_doctor_report_two_leaders_that_cannot_reach_each_other(self):
         with started_cluster(1) as (cluster, kvctl):
             first, second, _ = self.grow(cluster, kvctl)

@@ -380,7 +380,8 @@ class Alone(unittest.TestCase):
         serve(self.server)
 
     def test_the_option_of_the_chart_starts_a_single_replica(self):
-        template = (testenv.ROOT / "tools/packaging/chart/templates/members.yaml").read_text()
+        templates = testenv.ROOT / "tools/packaging/chart/templates"
+        template = (templates / "members.yaml").read_text() + (templates / "_member_pod.tpl").read_text()
         [state] = re.findall(r'initial-cluster-state: {{ ternary "existing" "(\w+)" \$grows }}', template)
         [option] = re.findall(r"- (--\S+)\$\(STATE\)", template)
         self.server.flags += (option + state,)

@@ -120,6 +120,9 @@ class Strangers(WithClusters):
         self.assertEqual(a.start().wait_exit(), DAMAGED)
         self.assertIn("from before the cluster grew", a.log_tail(3))
         self.assertNotIn("event=serving", a.log().rpartition("---- start")[2])
+        added.pause()
+        self.assertEqual(a.start().wait_exit(), DAMAGED)
+        added.resume()
         lose_disk(a)
         a.initial_cluster = members
         self.as_root(added, *shlex.split(self.assert_is_kept_out(a.start()))[1:])

@@ -40,7 +40,7 @@ constexpr auto kMoveOptions = std::to_array<OptionSpec>({
 constexpr auto kExitCodes = std::to_array<ExitStatus>({
     {kExitOk, "success"},
     {kExitUsage, "an option or command is unknown, or join lacks a required option"},
-    {kExitData, "the log or the database is corrupt or missing"},
+    {kExitData, "the log or the database is corrupt, missing or an outdated copy"},
     {kExitNoInput, "a file that an option names does not exist, or there is no data to recover"},
     {kExitUnavailable,
      "an address cannot be listened on, no member responds to join, or a member must be stopped first"},

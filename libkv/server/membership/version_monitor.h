@@ -31,7 +31,8 @@ inline constexpr std::chrono::milliseconds kVersionReportLifetime{3500};
 /// The time after which an upgrade is confirmed automatically. During this time all members must support the
 /// new version, as seen by the leader. It begins again when a member restarts.
 inline constexpr std::chrono::hours kRollbackPeriod{24};
-inline constexpr std::chrono::milliseconds kEarlyConfirmationWait{2500};
+/// It is short, because a client with several endpoints soon tries the next one.
+inline constexpr auto kEarlyConfirmationWait = kVersionReportInterval * 6 / 5;
 
 /// Thread-safe.
 class VersionMonitor final : public MemberComponent {

@@ -158,8 +158,12 @@ bool Servers::has_lost_majority() {
   };
   const auto is_lost = [&](raft::NodeId id) {
     const Node* const member = cluster_.node(id);
+    // Nor does it vote if it has seen the log of another one before that was reverted too.
+    const auto blocks_it = [&](const Node* other) {
+      return knows_lost_voter(other) || (other != member && other->status().is_reverted);
+    };
     return is_gone(id) || (member->running() && member->status().is_reverted &&
-                           std::ranges::any_of(cluster_.running(), knows_lost_voter));
+                           std::ranges::any_of(cluster_.running(), blocks_it));
   };
   const auto lacks_majority = [&](const raft::Membership& members) {
     return std::ranges::any_of(std::array{&members.voters, &members.outgoing}, [&](const auto* voters) {

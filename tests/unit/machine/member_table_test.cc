@@ -347,6 +347,7 @@ TEST(MemberRows, OnlyRowsThatNeedItUseTheSecondVersion) {
   member.promote_when_caught_up = true;
   EXPECT_EQ(member_row(member).second[0], 2);
   member.replaces = kB;
+  member.key = std::string(32, 'k');
   const auto [key, value] = member_row(member);
   const auto decoded = decode_member(key, value);
   ASSERT_TRUE(decoded.has_value());
@@ -363,7 +364,7 @@ Row sealed(NodeId id, std::string body) {
 
 TEST(MemberRows, RowsOfANewerVersionAreRejected) {
   for (const std::string& head :
-       {std::string("\x03\x00", 2), std::string("\x02\x20", 2), std::string("\x01\x02", 2)}) {
+       {std::string("\x03\x00", 2), std::string("\x02\x40", 2), std::string("\x01\x02", 2)}) {
     const auto [key, value] = sealed(kA, head + std::string("\x01x\x00\x00", 4));
     const auto decoded = decode_member(key, value);
     ASSERT_FALSE(decoded.has_value());

@@ -56,7 +56,7 @@ std::optional<Refusal> Admission::check_peer(const PeerProof& peer, Time now) {
   const bool is_checked = !peer.has_certificate && checks_handshakes();
   const std::vector<MemberInfo> members = is_checked ? facts_.members() : std::vector<MemberInfo>();
   const std::lock_guard lock(mutex_);
-  const std::optional<Refusal> refusal = is_checked ? judge(peer, members) : std::nullopt;
+  std::optional<Refusal> refusal = is_checked ? judge(peer, members) : std::nullopt;
   if (refusal && refusal->code == RefusalCode::kUnknownKey && peer.is_at_address)
     set_within_limit(refused_at_, peer.member, now);
   if (refusal || !peer.is_at_address) return refusal;

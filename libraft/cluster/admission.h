@@ -35,8 +35,8 @@ struct AdmissionRules {
   bool needs_certificate = false;  ///< clients do
   bool listens_locally = false;    ///< no other machine can reach the peer port
   /// Returns the command with which an administrator admits a server in the place of a member.
-  std::function<std::string(const MemberInfo&)> replace_command = {};
-  std::string trust_option = {};  ///< the name of the setting `trusts_network`
+  std::function<std::string(const MemberInfo&)> replace_command;
+  std::string trust_option;  ///< the name of the setting `trusts_network`
 };
 
 /// What the applied state says.

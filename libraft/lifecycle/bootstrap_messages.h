@@ -23,8 +23,8 @@ struct BootstrapRequest {
   /// The member whose place the sender wants to take, because its data is lost.
   std::optional<NodeId> replaces;
   /// See sign_replacement(). Both are empty if the sender proves nothing.
-  std::string key = {};
-  std::string signature = {};
+  std::string key;
+  std::string signature;
 
   bool operator==(const BootstrapRequest&) const = default;
 };

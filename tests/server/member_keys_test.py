@@ -182,11 +182,12 @@ class Strangers(WithClusters):
 
 class HonestMembers(WithClusters):
     def test_the_entry_point_of_a_container_closes_one_or_three_members(self):
+        etcdctl = testenv.tool("etcdctl", "etcd-client")
         for count in (1, 3):
             with self.subTest(count):
                 servers = self.cluster(*[FAST] * count)
                 for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-                    done = run(testenv.tool("etcdctl", "etcd-client"), f"--endpoints={servers[0].endpoint}", "--command-timeout=30s", *words)
+                    done = run(etcdctl, f"--endpoints={servers[0].endpoint}", "--command-timeout=30s", *words)
                     self.assertEqual(done.returncode, 0, done.stderr)
                 for server in servers:
                     server.terminate()

@@ -111,7 +111,8 @@ class Ports(WithMembers):
             for flags, *verdicts in self.settings(server):
                 with self.subTest(flags=flags, has_login=has_login):
                     done = self.check(server, *flags)
-                    self.assertEqual((done.returncode, ADVICE in done.stderr), (CONFIG, True) if verdicts[has_login] else (0, False), done.stderr)
+                    expected = (CONFIG, True) if verdicts[has_login] else (0, False)
+                    self.assertEqual((done.returncode, ADVICE in done.stderr), expected, done.stderr)
                     self.assertEqual(self.check(server, *flags, KVD_TRUSTED_NETWORK="true").returncode, 0)
 
     def test_a_single_server_with_the_packaged_settings_can_require_a_login(self):

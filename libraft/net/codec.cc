@@ -156,7 +156,7 @@ struct FieldWriter {
   void message(const Message& any) {
     const auto* const forward = std::get_if<ForwardProposals>(&any);
     const std::size_t kind = forward != nullptr && forward->is_bound ? kBoundProposalsKind : any.index() + 1;
-    std::visit([this, kind](const auto& m) { fields(kind, m); }, any);
+    std::visit([this, kind](const auto& m) { this->fields(kind, m); }, any);
   }
   template <class M>
   void fields(std::size_t kind, const M& m) {

@@ -39,6 +39,7 @@
 #include "tools/kvd/etcd_exit.h"
 #include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/log.h"
+#include "tools/kvd/login_settings.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
 #include "tools/kvd/options.h"
@@ -47,8 +48,6 @@
 
 #ifndef KVD_SANITIZED
 #include <mimalloc.h>
-
-#include "tools/kvd/login_settings.h"
 #endif
 
 namespace tools::kvd {

@@ -19,13 +19,6 @@ bool has_only_local_urls(const MemberInfo& member) {
   });
 }
 
-/// Former members stay in the map until it is full. Those that are still needed then come back by themselves.
-template <class Value>
-void set_within_limit(std::map<NodeId, Value>& map, NodeId id, Value value) {
-  if (map.size() >= kMembersMax && !map.contains(id)) map.clear();
-  map[id] = std::move(value);
-}
-
 std::string key_in(const std::map<NodeId, std::string>& keys, NodeId id) {
   const auto found = keys.find(id);
   return found == keys.end() ? "" : found->second;
@@ -36,6 +29,21 @@ std::string key_in(const std::map<NodeId, std::string>& keys, NodeId id) {
 Admission::Admission(AdmissionRules rules, AdmissionFacts facts)
     : rules_(std::move(rules)), facts_(std::move(facts)) {
   RAFT_CHECK(rules_.trusts_network || rules_.replace_command);
+}
+
+/// Requires the lock. Former members stay in the map until it is full. Current ones are never dropped,
+/// because the map may have the only record of a member's first key.
+template <class Value>
+void Admission::set_within_limit(std::map<NodeId, Value>& map, NodeId id, Value value) const {
+  if (map.size() >= kMembersMax && !map.contains(id)) {
+    const std::vector<MemberInfo> members = facts_.members();
+    const Membership configuration = facts_.configuration();
+    std::erase_if(map, [&](const auto& entry) {
+      return find_member(members, entry.first) == nullptr && !configuration.has(entry.first);
+    });
+    if (map.size() >= kMembersMax) return;
+  }
+  map[id] = std::move(value);
 }
 
 bool Admission::would_check() const {
@@ -73,10 +81,13 @@ std::optional<Refusal> Admission::judge(const PeerProof& peer, const std::vector
   // A removed member has no row, but its vote may be needed until the configuration has changed.
   const bool is_leaving = row == nullptr && facts_.configuration().has(peer.member);
   if (row == nullptr && !is_learned && !is_leaving) {
-    return Refusal{RefusalCode::kUnknownMember,
-                   formatted("member {} is not known here yet; if it was added while this member was down, "
-                             "start a member that knows both, or start this one once with {}",
-                             describe(peer.member), rules_.trust_option)};
+    return Refusal{
+        RefusalCode::kUnknownMember,
+        formatted(
+            "member {} is missing from the member list of its peer. If that peer was down while the member "
+            "was added, start a member that knows both, or start the peer once with {}. If the peer runs on "
+            "an old copy of its data, move that away",
+            describe(peer.member), rules_.trust_option)};
   }
   const std::string answered = key_in(answered_, peer.member);
   // A member that has run keeps its first key, also while the table lacks it.

@@ -93,6 +93,8 @@ class RAFT_EXPORT Admission {
   [[nodiscard]] std::vector<NodeId> waiting(Time now) const;
 
  private:
+  template <class Value>
+  void set_within_limit(std::map<NodeId, Value>& map, NodeId id, Value value) const;
   [[nodiscard]] bool was_member(NodeId id) const;
   [[nodiscard]] bool checks_handshakes() const;
   [[nodiscard]] std::optional<Refusal> judge(const PeerProof& peer, const std::vector<MemberInfo>& members);

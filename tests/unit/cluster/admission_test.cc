@@ -64,6 +64,15 @@ TEST_F(AdmissionTest, AMemberNeedsItsOwnKeyEvenAtItsAddress) {
   EXPECT_TRUE(admission().waiting(kSomeTime + Admission::kWaitingTime).empty());
 }
 
+TEST_F(AdmissionTest, FormerMembersDoNotDisplaceTheFirstKeyOfACurrentOne) {
+  members[2].name = "c";
+  EXPECT_EQ(refusal_of({.member = kKeyless, .key = "C", .is_at_address = true}), std::nullopt);
+  for (std::uint64_t id = 100; id < 100 + (2 * kMembersMax); ++id)
+    admission().remember({{.id = NodeId(id), .key = "former"}});
+  EXPECT_EQ(refusal_of({.member = kKeyless, .key = "other", .is_at_address = true}),
+            RefusalCode::kUnknownKey);
+}
+
 TEST_F(AdmissionTest, ACertificateIsEnough) {
   EXPECT_EQ(refusal_of({.member = kKeyed, .has_certificate = true}), std::nullopt);
   EXPECT_EQ(objection_to(members[1], {.has_certificate = true}), "");

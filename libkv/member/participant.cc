@@ -373,6 +373,7 @@ bool KvParticipant::may_serve() const {
   if (status.applied < log.commit) return false;
   if (was_diverged_ && has_peers && !status.diverged && status.agreed_index == raft::Index()) return false;
   if ((status.is_reverted && !has_peers) || forgotten_member()) return false;
+  if (has_former_cluster()) return false;
   const bool awaits_callers = sole_voter_wait() > std::chrono::milliseconds() && !status.leader;
   const bool is_complete = (status.applied >= log.last && !awaits_callers) || has_peers;
   return (is_complete && published() && !awaits_first_version()) ||

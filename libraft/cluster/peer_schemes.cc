@@ -36,6 +36,10 @@ std::vector<std::string> urls_to_ask(const ClusterConfig& config, const std::vec
   return all;
 }
 
+bool verifies_all_callers(const ClusterConfig& config) {
+  return verifies_peers(config.tls) && std::ranges::all_of(config.listen_peer_urls, &Url::has_tls);
+}
+
 std::vector<std::string> without_outdated_http(const ClusterConfig& config, std::vector<std::string> urls) {
   if (!listens_only_with_tls(config)) return urls;
   for (std::string& text : urls) {

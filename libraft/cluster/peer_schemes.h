@@ -18,6 +18,9 @@ RAFT_EXPORT Result<std::vector<Url>> urls_to_dial(const ClusterConfig& config,
 RAFT_EXPORT std::vector<std::string> urls_to_ask(const ClusterConfig& config,
                                                  const std::vector<std::string>& peer_urls);
 
+/// Whether every server that calls this member needs the certificate of a peer.
+RAFT_EXPORT bool verifies_all_callers(const ClusterConfig& config);
+
 /// For URLs from ClusterConfig::initial_cluster, which often still has those from before a change to https. A
 /// member that listens only on https uses https there, so that it believes nobody who has no certificate.
 std::vector<std::string> without_outdated_http(const ClusterConfig& config, std::vector<std::string> urls);

@@ -138,6 +138,7 @@ Result<void> Bootstrap::open() {
   for (const std::string& url : config_.join_peers) add_peer(config_.wording.join_peers, {url}, std::nullopt);
   publish_state();
   transport_ = std::move(transport);
+  listens_since_ = config_.now();
   return transport_->start([](NodeId, const std::vector<Message>&) {});
 }
 
@@ -164,6 +165,15 @@ void Bootstrap::await_former_peers() const {
   } else if (config_.awaits_local_peers) {
     config_.sleep(2 * config_.limits.reconnect_delay_max);
   }
+}
+
+/// Peers call a closed port on their own machine every reconnect_delay_min. Creating the log and the state
+/// usually takes longer than that, so an ordinary single server does not wait here.
+std::uint64_t Bootstrap::await_former_cluster() const {
+  if (!is_alone()) return 0;
+  const auto left = listens_since_ + (2 * TransportLimits().reconnect_delay_min) - config_.now();
+  if (left > Clock::duration()) config_.sleep(std::chrono::ceil<milliseconds>(left));
+  return former_cluster_;
 }
 
 /// Returns whether this member has found its place.

@@ -72,6 +72,9 @@ class RAFT_EXPORT Bootstrap {
   [[nodiscard]] std::vector<std::string> former_peers() const {
     return is_alone() ? callers_.of(former_cluster_) : std::vector<std::string>();
   }
+  /// After run(): returns the cluster whose members have called this one, which lists only itself, or 0.
+  /// Waits until those on this machine have had time to call.
+  [[nodiscard]] std::uint64_t await_former_cluster() const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -116,6 +119,7 @@ class RAFT_EXPORT Bootstrap {
   const std::optional<ImportedLog> imported_;
   const std::string token_;  // which all bootstrappers have
   const Clock::time_point started_ = config_.now();
+  Clock::time_point listens_since_;
   BootstrapFile file_;
   std::optional<BootstrapProtocol> protocol_;
   std::list<Peer> peers_;  // on_response() adds others while it refers to one

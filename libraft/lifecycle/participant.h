@@ -144,6 +144,8 @@ class RAFT_EXPORT Participant {
   /// A member of the cluster that this one does not know, although it is the only voter and should know
   /// all.
   [[nodiscard]] std::optional<NodeId> forgotten_member() const;
+  /// Whether former peers have called this member, which has bootstrapped alone. It is about to give way.
+  [[nodiscard]] bool has_former_cluster() const { return former_cluster_ != 0; }
   /// For DriverParts::sole_voter_wait.
   [[nodiscard]] std::chrono::milliseconds sole_voter_wait() const;
   /// The name of a file that no longer applies after a recovery or a replacement.

@@ -52,7 +52,7 @@ struct RAFT_EXPORT TransportLimits {
   /// or does not respond to TCP keepalive probes.
   std::chrono::milliseconds tcp_user_timeout{5000};
   /// Delay before the first reconnect. It doubles with each failure, up to reconnect_delay_max. Each delay is
-  /// shortened by a random part of up to one half.
+  /// shortened by a random part of up to one half. It does not grow while a port on this machine is closed.
   std::chrono::milliseconds reconnect_delay_min{20};
   std::chrono::milliseconds reconnect_delay_max{1000};
   /// A connection is closed if the peer confirms nothing that was sent on it for this time, plus twice the

@@ -115,6 +115,8 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   }
   /// Whether the connection was closed because the peer did not respond to a ping.
   [[nodiscard]] bool fell_silent() const { return fell_silent_; }
+  /// Whether anybody has accepted the TCP connection.
+  [[nodiscard]] bool was_accepted() const { return connected_; }
   /// The version of the protocol on which both sides have agreed. Valid if the connection is established.
   [[nodiscard]] std::uint32_t version() const { return version_; }
   /// Closes the connection. Afterwards, no events are reported.

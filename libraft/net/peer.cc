@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/base/detached.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/peer_url.h"
 
@@ -140,6 +141,8 @@ void Peer::on_lost(const std::string& reason) {
   // A connection that is lost soon after it was established counts as a failed attempt. Otherwise it would be
   // retried without delay.
   if (lasted >= limits.reconnect_delay_max) backoff_.reset();
+  // A server on this machine that has lost its data does not wait long for its former peers (Bootstrap).
+  if (is_local_url(dialled_) && main_->connection() && !main_->connection()->was_accepted()) backoff_.reset();
   if (!was_established) stats_->connect_failures += 1;
   const auto fell_silent = [](const Sender& one) {
     return one.connection() && one.connection()->fell_silent();

@@ -5,6 +5,7 @@ import itertools
 import json
 import shutil
 import subprocess
+import time
 import unittest
 
 from first_start_test import CONFIG, identity, kill, lose_disk, prepared_cluster, serve, start, testenv, wait_until
@@ -154,6 +155,15 @@ class LostData(unittest.TestCase):
             wait_for_voters(kvctl, 3)
             self.assertNotEqual(identity(others[0]), before)
             self.assertEqual(kvctl("get", "k", endpoints=others[0].endpoint), "k\nv\n")
+
+    def test_a_first_member_on_localhost_does_not_serve_before_it_has_rejoined(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            first = cluster.servers[0]
+            grow(cluster, kvctl)
+            lose_disk(first)
+            time.sleep(2)  # the pauses between the calls of its peers would have grown
+            serve(first)
+            self.assertEqual(kvctl("get", "k", endpoints=first.endpoint), "k\nv\n")
 
     def test_a_first_member_that_has_acknowledged_a_write_stops_when_its_former_peers_call(self):
         for write in (("put", "stray", "write"), ("user", "add", "stray:password"), ("lease", "grant", "600")):

@@ -312,6 +312,16 @@ TEST(AsioTransport, LogsAnUnreachablePeerOnce) {
   EXPECT_EQ(a.logged("event=peer-unreachable peer=2"), 1U);
 }
 
+TEST(AsioTransport, KeepsCallingAClosedPortOfThisMachineWithoutGrowingPauses) {
+  AsioTransportOptions options = member_options(1);
+  options.limits.reconnect_delay_max = std::chrono::hours(1);
+  Member a(std::move(options));
+  const testing::ReservedPort nobody;
+  a.add_peer(2, nobody.number());
+  a.start();
+  EXPECT_TRUE(a.wait_until([&] { return a.counters(NodeId(2)).connect_failures >= 30; }));
+}
+
 TEST(AsioTransport, ResolvesHostNames) {
   Member a(1);
   Member b(2);

@@ -69,6 +69,8 @@ constexpr milliseconds kSampleInterval{4000};
 static_assert(kSampleInterval <= raft::Peers::kLookupInterval);
 
 constexpr milliseconds kTickInterval{20};
+/// Between ticks while clients wait for the start.
+constexpr milliseconds kStartTickInterval{2};
 /// Between ticks while something is under way whose end wakes nobody, such as an election.
 constexpr milliseconds kUnsettledTickInterval{200};
 constexpr milliseconds kEmbeddedStopTimeout{5000};
@@ -385,7 +387,7 @@ raft::Result<void> RunningMember::tick_unless_replaced() {
 }
 
 raft::Result<void> RunningMember::run_until(const std::function<bool()>& done) {
-  for (;; config_.environment.sleep(kTickInterval)) {
+  for (;; config_.environment.sleep(accepts_clients_ ? kTickInterval : kStartTickInterval)) {
     RETURN_IF_ERROR(tick_unless_replaced());
     if (done()) return {};
   }
@@ -408,7 +410,7 @@ void RunningMember::watch_directories() {
 void RunningMember::wait(milliseconds limit, int descriptor) {
   if (!sees_file_changes_) return watch_directories();  // the next tick finds what has changed before
   const bool is_settled = *sees_file_changes_ && ready() && participant_->is_settled() && !expiries_.valid();
-  if (!is_settled) limit = std::min(limit, accepts_clients_ ? kUnsettledTickInterval : kTickInterval);
+  if (!is_settled) limit = std::min(limit, accepts_clients_ ? kUnsettledTickInterval : kStartTickInterval);
   const auto deadline = std::min({next_sample_, next_certificate_check_, next_backup_update_});
   waiter_.wait(std::min(limit, std::chrono::ceil<milliseconds>(deadline - config_.environment.now())),
                descriptor);

@@ -289,6 +289,10 @@ bool Servers::may_lose(const Machine& machine) {
     const raft::Membership committed = cluster_.raft().committed_configuration().members;
     const auto stays = [&](const Node& member) {
       if (!committed.voters.empty() && !committed.has(member.self())) return false;
+      // After a fork, the checks no longer know what is committed.
+      const Node* const victim = machine.server->member();
+      if (victim != nullptr && victim->running() && victim->machine().was_removed(member.self()))
+        return false;
       return !member.running() || member.membership().voters.empty() ||
              raft::is_in(member.membership().voters, member.self()) ||
              member.membership().is_learner(member.self());

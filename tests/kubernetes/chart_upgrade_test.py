@@ -59,6 +59,8 @@ class Readiness(unittest.TestCase):
 
 
 class Upgrade(unittest.TestCase):
+    gates = "MaxUnavailableStatefulSet=false"
+
     @classmethod
     def setUpClass(cls):
         cls.home = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -82,7 +84,8 @@ class Upgrade(unittest.TestCase):
 
     @classmethod
     def launch(cls, program: str, *arguments) -> None:
-        process = cls.enterClassContext(subprocess.Popen([machines.program(program), *arguments], stderr=subprocess.DEVNULL))
+        process = cls.enterClassContext(subprocess.Popen([machines.program(program), f"--feature-gates={cls.gates}", *arguments],
+                                                         stderr=subprocess.DEVNULL))
         cls.addClassCleanup(process.kill)
 
     @classmethod
@@ -121,6 +124,9 @@ class Upgrade(unittest.TestCase):
         images = ("get", "pods", f"--selector=app.kubernetes.io/instance={self.name}", "-o=jsonpath={.items[*].spec.containers[0].image}")
         wait_until(lambda: self.call("kubectl", *images).split() == [f"kvd:{tag}" for tag in tags], f"the pods have the tags {tags}", 60)
 
+    def replace_unready_pod(self, number: int) -> None:
+        """Without MaxUnavailableStatefulSet, the controller does that by itself."""
+
     def check_repair(self, *options: str) -> None:
         self.assert_refused("image=kvd:2", 0)
         self.assertIn(f"delete pod {self.name}-0", self.upgrade("image=kvd:2,repair=true", *options))
@@ -157,6 +163,7 @@ class Upgrade(unittest.TestCase):
         self.upgrade("image=kvd:2")
         self.await_images(1, 1, 2)
         self.upgrade("image=kvd:3")
+        self.replace_unready_pod(2)
         self.await_images(1, 1, 3)
 
     def test_an_upgrade_that_replaces_no_pod_is_accepted(self):
@@ -164,6 +171,15 @@ class Upgrade(unittest.TestCase):
         self.assert_refused("podAnnotations.a=b", 1)
         self.upgrade("replicas=4,resizeFrom=3")
         self.await_images(1, 1, 1, 1)
+
+
+class UpgradeWithMaxUnavailable(Upgrade):
+    """The default from Kubernetes 1.37 on."""
+
+    gates = "MaxUnavailableStatefulSet=true"
+
+    def replace_unready_pod(self, number: int) -> None:
+        self.call("kubectl", "delete", "pod", f"{self.name}-{number}")
 
 
 if __name__ == "__main__":

@@ -115,12 +115,12 @@ Result<void> write_log(LogStore& log, std::vector<Persist>& writes) {
 
 Error lost_history_error(const LostHistory& lost) {
   if (lost.was_sole_voter) {
-    return {
-        ErrorCode::kCorruption, std::string(LostHistory::kPlace),
-        formatted("has continued without this member, as member {} shows. This member has led as the only "
-                  "voter on an old copy of its data, up to entry {}; it has the only copy of the entries "
-                  "that it has committed since, and keeps its data",
-                  describe(lost.leader), lost.last.value())};
+    return {ErrorCode::kCorruption, std::string(LostHistory::kPlace),
+            formatted(
+                "member {} shows that the cluster has gone on without this member, which has led as the only "
+                "voter on an old copy of its data, up to entry {}; it has the only copy of the entries "
+                "that it has committed since, and keeps its data",
+                describe(lost.leader), lost.last.value())};
   }
   return {
       ErrorCode::kCorruption, std::string(LostHistory::kPlace),

@@ -162,8 +162,13 @@ bool Servers::has_lost_majority() {
     const auto blocks_it = [&](const Node* other) {
       return knows_lost_voter(other) || (other != member && other->status().is_reverted);
     };
+    // A sole voter that knows of its revert does not elect itself, so it needs another candidate.
+    const auto can_campaign = [&](const Node* other) {
+      return other != member && other->membership().is_voter(other->self());
+    };
     return is_gone(id) || (member->running() && member->status().is_reverted &&
-                           std::ranges::any_of(cluster_.running(), blocks_it));
+                           (std::ranges::any_of(cluster_.running(), blocks_it) ||
+                            std::ranges::none_of(cluster_.running(), can_campaign)));
   };
   const auto lacks_majority = [&](const raft::Membership& members) {
     return std::ranges::any_of(std::array{&members.voters, &members.outgoing}, [&](const auto* voters) {

@@ -20,11 +20,14 @@ void Faults::change_members() {
   const auto all = at->machine().members();
   const std::size_t members = all.size();
   const std::uint64_t what = random_.below(10);
+  // A reverted member waits for all voters that its log names, even for one that was removed since.
+  const bool must_keep_voters =
+      !faults.is_careless && std::ranges::any_of(cluster_.nodes(), &Node::may_be_reverted);
   const auto learner = std::ranges::find_if(
       all, [](const kv::MemberInfo& member) { return member.learner && !member.promote_when_caught_up; });
   if (learner != all.end() && random_.percent(40)) {
     promote_member(learner->id);
-  } else if (what < 4 || members <= (faults.is_careless ? 1 : 2) ||
+  } else if (what < 4 || must_keep_voters || members <= (faults.is_careless ? 1 : 2) ||
              (faults.emptied_disk > 0 && !faults.is_careless)) {
     if (members < kMembersMax) add_member();
   } else if (what < 7) {

@@ -63,10 +63,7 @@ struct Refusal {
   raft::Error fault;
   std::string remedy;
 
-  /// Returns the fault with the remedy appended.
-  [[nodiscard]] raft::Error error() const {
-    return {fault.code, fault.where, fault.what + "; " + remedy, fault.cause};
-  }
+  [[nodiscard]] raft::Error error() const { return fault.with_remedy(remedy); }
 };
 
 struct MayStart {};

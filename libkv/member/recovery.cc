@@ -435,7 +435,9 @@ raft::Result<void> record_force_option(const Config& config, const Identity& ide
   auto written =
       directory.write(directory.last_recovery_file(),
                       raft::encode_older_recovery({.owner = identity, .new_cluster = identity.cluster}));
-  if (!written) written.error().what += "; a start without --force-new-cluster does not need this file";
+  if (!written)
+    written.error() =
+        written.error().with_remedy("a start without --force-new-cluster does not need this file");
   return written;
 }
 
@@ -450,7 +452,8 @@ void rearm_force_option(const Config& config, const raft::LogSink& log) {
 raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& options) {
   auto recovery = replace_cluster(options);
   if (!recovery && recovery.error().code == ErrorCode::kNoSpace)
-    recovery.error().what += "; a recovery needs as much free space as the database takes";
+    recovery.error() =
+        recovery.error().with_remedy("a recovery needs as much free space as the database takes");
   return recovery;
 }
 

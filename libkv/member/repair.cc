@@ -53,9 +53,8 @@ raft::Result<raft::Finding> KvParticipant::repair_at_start(const raft::Damage& d
   if (was_sole_member(config_.directory())) return raft::fail(error);
   // The remedy in the error is for a member that cannot repair itself, so it comes second.
   raft::Error advised = error;
-  advised.what.insert(std::min(error.what.find("; "), error.what.size()),
-                      "; start the others first, and do nothing else unless that fails");
-  const std::string text = "waiting for other members, to repair " + advised.text();
+  advised.remedy = "start the others first, and do nothing else unless that fails";
+  const std::string text = "waiting for other members, to repair " + advised.with_remedy(error.remedy).text();
   log_event(log(), raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
   progress_.waiting(text);
   return raft::Finding::kTooFewPeers;

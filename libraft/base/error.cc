@@ -30,8 +30,18 @@ std::string_view name(ErrorCode code) {
   return "unknown";
 }
 
-std::string Error::text() const {
+std::string Error::fault() const {
   return where.empty() ? what : where + ": " + what;
+}
+
+std::string Error::text() const {
+  return remedy.empty() ? fault() : fault() + "; " + remedy;
+}
+
+Error Error::with_remedy(std::string_view step) const {
+  Error advised = *this;
+  advised.remedy.append(remedy.empty() || step.empty() ? "" : "; ").append(step);
+  return advised;
 }
 
 }  // namespace raft

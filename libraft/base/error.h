@@ -45,9 +45,14 @@ struct RAFT_EXPORT Error {
   std::string where;
   std::string what;
   Cause cause = Cause::kOther;
+  std::string remedy = {};  ///< what the user can do about it; may be empty
 
-  /// Returns "where: what" on one line.
+  /// Returns "where: what".
+  [[nodiscard]] std::string fault() const;
+  /// Returns "where: what; remedy".
   [[nodiscard]] std::string text() const;
+  /// Returns this error with `step` at the end of its remedy.
+  [[nodiscard]] Error with_remedy(std::string_view step) const;
 
   bool operator==(const Error&) const = default;
 };

@@ -151,7 +151,10 @@ Result<void> MemberDirectory::check_log_owner(const Identity& owner) const {
 
 Result<void> MemberDirectory::check_unchanged(const Identity& owner, const Inodes& opened) const {
   const auto removed = [](const std::string& part) {
-    return fail(ErrorCode::kCorruption, part, "was removed while the member was running; put it back");
+    return fail({.code = ErrorCode::kCorruption,
+                 .where = part,
+                 .what = "was removed while the member was running",
+                 .remedy = "put it back"});
   };
   // A member does not stop because it cannot read its identity or the owner of its log for the moment.
   const auto found = read_identity_at(path(kIdentityFile));
@@ -164,9 +167,10 @@ Result<void> MemberDirectory::check_unchanged(const Identity& owner, const Inode
   RETURN_IF_ERROR(check_log_owner(owner));
   for (std::size_t i = 0; i < places.size(); ++i) {
     if (const auto now = files_->inode(places[i]); !opened[i] || !now || now == opened[i]) continue;
-    return fail(
-        ErrorCode::kCorruption, places[i],
-        "was replaced while the member was running; put the original back, as it has the newest writes");
+    return fail({.code = ErrorCode::kCorruption,
+                 .where = places[i],
+                 .what = "was replaced while the member was running",
+                 .remedy = "put the original back, as it has the newest writes"});
   }
   return {};
 }

@@ -228,8 +228,7 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
   Inquiry inquiry;
   ASSIGN_OR_RETURN(inquiry.urls, urls_of_others(config, request, facts.last));
-  const Error& error = request.damage.error;  // it is logged without its remedy
-  const std::string fault = error.where + ": " + error.what.substr(0, error.what.find("; "));
+  const std::string fault = request.damage.error.fault();
   if (request.is_starting) {
     // Without reports, the plan always fails. Only after kUnavailable can the others change that.
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)

@@ -1,18 +1,25 @@
 #include "libraft/node/node_directory.h"
 
+#include <utility>
+
 #include "libraft/membership/identity.h"
 
 namespace raft {
 namespace {
 
-constexpr const char* kAdviceForLostParts =
-    "; put it back or, if a majority works without this node, start it with an empty directory";
+Error lost_part(ErrorCode code, std::string where, std::string what) {
+  return {
+      .code = code,
+      .where = std::move(where),
+      .what = std::move(what),
+      .remedy = "put it back or, if a majority works without this node, start it with an empty directory"};
+}
 
 }  // namespace
 
 Result<Identity> NodeDirectory::read_identity(const std::string& name) const {
   ASSIGN_OR_RETURN(const auto text, read(name));
-  if (!text) return fail(ErrorCode::kNotFound, path(name), std::string("is missing") + kAdviceForLostParts);
+  if (!text) return fail(lost_part(ErrorCode::kNotFound, path(name), "is missing"));
   return decode_identity(path(name), *text);
 }
 
@@ -69,29 +76,30 @@ Result<void> NodeDirectory::check_log(const Identity& owner, const std::optional
 }
 
 Error NodeDirectory::explain(PartFault fault, const MemberParts& parts) const {
-  const std::string advice = kAdviceForLostParts;
   switch (fault) {
     case PartFault::kNoIdentity:
     case PartFault::kBadIdentity:
-      return {ErrorCode::kMismatch, root_, "contains data, but no identity file" + advice};
+      return lost_part(ErrorCode::kMismatch, root_, "contains data, but no identity file");
     case PartFault::kLaterFormat:
       return {ErrorCode::kMismatch, root_, "has a format that this version does not support"};
     case PartFault::kDamagedOwner:
-      return {ErrorCode::kMismatch, owner_file(log()),
-              "is damaged; if this is the node's own log, replace it with a copy of the file identity"};
+      return {.code = ErrorCode::kMismatch,
+              .where = owner_file(log()),
+              .what = "is damaged",
+              .remedy = "if this is the node's own log, replace it with a copy of the file identity"};
     case PartFault::kOtherLog:
     case PartFault::kUnknownLog:
-      return {ErrorCode::kMismatch, log(),
-              "belongs to another member or cluster, so the log of this one is missing" + advice};
+      return lost_part(ErrorCode::kMismatch, log(),
+                       "belongs to another member or cluster, so the log of this one is missing");
     case PartFault::kOtherHistory:
-      return {ErrorCode::kCorruption, log(),
-              "does not belong to the state and its file lineage, so a part is missing" + advice};
+      return lost_part(ErrorCode::kCorruption, log(),
+                       "does not belong to the state and its file lineage, so a part is missing");
     case PartFault::kGap:
       return {ErrorCode::kCorruption, log(), describe_gap(*parts.opened)};
     case PartFault::kLogLost:
       break;
   }
-  return {ErrorCode::kCorruption, log(), "the Raft log is missing" + advice};
+  return lost_part(ErrorCode::kCorruption, log(), "the Raft log is missing");
 }
 
 std::string NodeDirectory::explain_owner(const Identity& found, const Identity& owner) const {

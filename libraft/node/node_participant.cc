@@ -263,7 +263,7 @@ Result<Finding> NodeParticipant::repair_at_start(const Damage& found, const std:
   Error error = found.error;
   if (is_certain && ordered.error().code != ErrorCode::kNotFound) {
     log_refused_repair(log(), ordered.error());
-    error.what += "; " + ordered.error().text();  // a node need not have a log
+    error = error.with_remedy(ordered.error().text());  // a node need not have a log
   }
   return fail(std::move(error));
 }

@@ -225,8 +225,11 @@ class FileReader {
 
   /// Checks the text of `node`, and counts it towards kExpandedBytesMax.
   raft::Result<void> check_text(const YAML::Node& key, const YAML::Node& node) {
-    if (node.Tag() != "!" && raft::has_no_break_space(node.Scalar()))
-      return refuse(key, "contains a no-break space; replace it with a space, or put the value in quotes");
+    if (node.Tag() != "!" && raft::has_no_break_space(node.Scalar())) {
+      return fail(refuse(key, "contains a no-break space")
+                      .error()
+                      .with_remedy("replace it with a space, or put the value in quotes"));
+    }
     bytes_ += node.Scalar().size() + 1;
     if (bytes_ <= kExpandedBytesMax) return {};
     return refuse(key, "with their aliases replaced, the settings are larger than the limit of 4 MiB");
@@ -422,7 +425,7 @@ raft::Result<void> add_file(Settings& settings, std::string_view bytes, const st
   }
   // In place of a space, it causes all kinds of errors, in which it cannot be seen.
   if (const int line = first_line_with(*text, raft::has_no_break_space);
-      line != 0 && !found.error().what.contains("no-break"))
+      line != 0 && found.error().remedy.empty())
     found.error().what += "; line " + std::to_string(line) + " has a no-break space";
   return fail(std::move(found.error()));
 }

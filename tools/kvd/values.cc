@@ -257,7 +257,7 @@ std::vector<Url> SettingsReader::read_urls(std::string_view name) {
   if (!is_set(name) || text(name).empty()) return {};
   auto urls = parse_urls(text(name), name.contains("peer") ? UrlUse::kPeers : UrlUse::kClients);
   if (!urls) {
-    const auto& [code, url, what, cause] = urls.error();
+    const auto& [code, url, what, cause, remedy] = urls.error();
     add_error(name, url == text(name) ? what : "has the URL '" + url + "', which " + what);
     return {};
   }

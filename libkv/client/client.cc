@@ -1,13 +1,12 @@
 // Chooses the endpoints for the attempts of a call. client.h describes what the caller can rely on.
 //
 // An endpoint can refuse a call, or be silent, and a silent one may be dead or only busy. Waiting for it
-// wastes the time of the call, but giving up on it may waste an answer that was about to come. So a call
-// proceeds in rounds. Each round tries every endpoint at most once, beginning with the preferred one;
-// dialer.h changes this order if a connection is slow to open. After a failure, classify() decides whether
-// the call ends or goes on. If an endpoint is silent for its share of the time, a call that can be repeated
-// goes on to the next one, but the silent attempt stays open, and the first response counts. The share is the
-// remaining time divided by the endpoints that are left in this round, and at least kSilenceMin. The call
-// moves on sooner if the endpoint does not answer a health check (probe.h).
+// wastes the time of the call, but giving up on it may waste an answer that was about to come. The call
+// proceeds in the rounds of failover.h, beginning with the preferred endpoint; dialer.h changes this order if
+// a connection is slow to open. If an endpoint is silent for its share of the time, a call that can be
+// repeated goes on to the next one, but the silent attempt stays open, and the first response counts. The
+// share is the remaining time divided by the endpoints that are left in this round, and at least kSilenceMin.
+// The call moves on sooner if the endpoint does not answer a health check (probe.h).
 //
 // Three invariants hold: a call has at most one open attempt at each endpoint; a write without a session is
 // sent again only if the previous attempt certainly had no effect; and once an attempt of a write may have
@@ -20,20 +19,19 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "libkv/api/proto/sessions.pb.h"
+#include "libkv/client/background.h"
 #include "libkv/client/connect_error.h"
 #include "libkv/client/dialer.h"
 #include "libkv/client/error_class.h"
+#include "libkv/client/failover.h"
 #include "libkv/client/open_attempts.h"
 #include "libkv/client/probe.h"
 #include "libkv/client/token_cache.h"
-#include "libkv/client/watch_hub.h"
 #include "libkv/client/write_session.h"
-#include "libraft/base/descriptors.h"
-#include "libraft/base/text.h"
+#include "libraft/base/format.h"
 #include "libraft/base/units.h"
 
 namespace kv::client {
@@ -42,9 +40,6 @@ namespace {
 using rpc::Code;
 using std::chrono::milliseconds;
 
-/// The pause between two rounds, which doubles each time up to kPauseMax.
-constexpr milliseconds kFirstPause{25};
-constexpr milliseconds kPauseMax{400};
 /// How long an endpoint is at least silent before the next one is tried as well.
 constexpr milliseconds kSilenceMin{1000};
 /// How long a member may keep a call before it redirects it, with a margin.
@@ -54,39 +49,29 @@ constexpr milliseconds kRedirectDelayMax{250};
 /// applied.
 constexpr int kSessionsMax = 3;
 
-/// Maximum number of new tokens that are requested for one call. Users and roles may change again in the
-/// meantime.
-constexpr int kRefreshesMax = 3;
-
 constexpr std::string_view kUnknownText =
     "outcome unknown: the request was sent, and may or may not have been applied; ";
 
-/// Returns the advice for what servers have responded. Failures to connect already have theirs.
-std::string advice(const Settings& settings, const std::map<std::size_t, std::string>& descriptions) {
-  std::string responses;
-  for (const auto& [index, description] : descriptions) {
-    if (!description.contains(": could not connect: "))
-      responses += (responses.empty() ? "" : "; ") + description;
-  }
-  return settings.advice ? std::string(settings.advice(responses)) : "";
-}
-
-std::string join(const std::map<std::size_t, std::string>& descriptions) {
-  return raft::joined(descriptions, "; ", [](const auto& one) { return one.second; });
+/// Gives the durations values with which times can be computed.
+Settings within_limits(Settings settings) {
+  const auto or_none = [](milliseconds time) {
+    return time.count() <= 0 ? kDurationMax : std::min(time, kDurationMax);
+  };
+  settings.timeout = std::clamp(settings.timeout, -milliseconds(1), kDurationMax);
+  settings.dial_timeout = or_none(settings.dial_timeout);
+  settings.keepalive_interval = or_none(settings.keepalive_interval);
+  settings.keepalive_timeout = or_none(settings.keepalive_timeout);
+  return settings;
 }
 
 }  // namespace
 
 struct Client::Attempt {
-  std::size_t endpoint = 0;
+  FailedAttempt failure;  // after a success, only `endpoint` and `sent` count
   rpc::Status status;
   std::string response;
-  bool sent = false;
   bool uncertain = false;    // the request may have been applied
   bool interrupted = false;  // the server may have begun its work, as with a defragmentation
-  ErrorClass error_class{};
-  std::string description;                  // what happened, as text for the user
-  raft::Cause cause = raft::Cause::kOther;  // of a failure to connect
 };
 /// The state of one call and its attempts.
 struct Client::CallState {
@@ -95,19 +80,14 @@ struct Client::CallState {
   Idempotency idempotency;
   SteadyTime began;
   Until until;
-  std::optional<WriteSession::WriteId> write_id;    // for writes in a session
-  std::map<std::size_t, std::string> descriptions;  // the last result of each endpoint
-  bool reached = false;                             // an endpoint has received the request
-  bool uncertain = false;                           // an attempt may have been applied
-  bool expired = false;  // the session expired and no attempt was applied: a new session can be used
-  int refreshes = 0;     // number of new tokens requested
-  std::string token;     // empty: none
-  ErrorClass last{ErrorCode::kUnreachable};
-  raft::Cause cause = raft::Cause::kOther;  // in the last round
-  std::set<std::size_t> tls_mismatches;     // the endpoints that are not worth waiting for
-  bool redirected = false;                  // in the last round, a member could not serve
-  std::optional<Dialer> dialer;             // once a connection is needed
-  std::optional<raft::Error> dial_error;    // of the endpoint that choose_endpoint() has returned
+  std::optional<WriteSession::WriteId> write_id;  // for writes in a session
+  std::optional<Failover> failover;               // of the current call of retry_until_deadline()
+  bool uncertain = false;                         // an attempt may have been applied
+  bool expired = false;          // the session expired and no attempt was applied: a new session can be used
+  int refreshes = 0;             // number of new tokens requested
+  std::string token;             // empty: none
+  std::optional<Dialer> dialer;  // once a connection is needed
+  std::optional<raft::Error> dial_error;  // of the endpoint that choose_endpoint() has returned
   OpenAttempts open;
   std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
   std::optional<std::size_t> response_bytes_max;
@@ -115,13 +95,13 @@ struct Client::CallState {
 };
 
 Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
-    : settings_(std::move(settings)),
+    : settings_(within_limits(std::move(settings))),
       log_(log),
       hooks_(std::move(hooks)),
       token_(std::make_shared<TokenCache>()),
       session_id_(std::make_unique<TokenCache>()),
       session_(std::make_unique<WriteSession>()),
-      watches_(std::make_shared<WatchHub>(*this)),
+      background_(std::make_shared<Background>(*this)),
       channels_(settings_.endpoints.size()) {}
 
 Client::Client(const Client& other, Settings settings) : Client(std::move(settings), nullptr, other.hooks_) {
@@ -131,7 +111,10 @@ Client::Client(const Client& other, Settings settings) : Client(std::move(settin
 }
 
 Client::~Client() {
-  watches_->stop();
+  background_->watches.stop();
+  background_->lock_watches.stop();
+  background_->lock_reads.stop();
+  background_->leases.stop();
 }
 
 Client Client::at(const Endpoint& endpoint) const {
@@ -149,9 +132,10 @@ Result<std::string> Client::call_with_limit(std::string_view path, Idempotency i
                                             const std::string& request, const Until& until,
                                             std::optional<std::size_t> response_bytes_max) {
   if (settings_.request_bytes_max != 0 && request.size() > settings_.request_bytes_max) {
-    return fail(ErrorCode::kLimit, "trying to send message larger than max (" +
-                                       std::to_string(request.size()) + " vs. " +
-                                       std::to_string(settings_.request_bytes_max) + ")");
+    return std::unexpected(Error{.code = ErrorCode::kLimit,
+                                 .text = raft::formatted("trying to send message larger than max ({} vs. {})",
+                                                         request.size(), settings_.request_bytes_max),
+                                 .reason = Reason::kMessageTooLarge});
   }
   const SteadyTime now = hooks_.now();
   CallState state{path, request, idempotency, now, with_timeout(now, until)};
@@ -176,7 +160,7 @@ Result<std::string> Client::authenticate(SteadyTime began, const Until& until) {
   const std::string bytes = request.SerializeAsString();
   CallState state{method_of(request), bytes, method_of(request).idempotency, began, until};
   auto answer = retry_until_deadline(state);
-  if (!answer && answer.error().text == "etcdserver: authentication is not enabled") return std::string();
+  if (!answer && answer.error().reason == Reason::kAuthenticationDisabled) return std::string();
   if (!answer) return std::unexpected(std::move(answer.error()));
   etcdserverpb::AuthenticateResponse response;
   if (!response.ParseFromString(*answer)) return fail(ErrorCode::kProtocol, kInvalidResponse);
@@ -198,7 +182,7 @@ void Client::forget_token(std::string_view refused) {
 }
 
 Until Client::with_timeout(SteadyTime began, Until until) const {
-  if (settings_.timeout.count() != 0) until.deadline = std::min(until.deadline, began + settings_.timeout);
+  until.deadline = time_limit(settings_, began, until.deadline).deadline;
   return until;
 }
 
@@ -234,81 +218,57 @@ Result<std::string> Client::open_session(CallState& state) {
 }
 
 Result<std::string> Client::retry_until_deadline(CallState& state) {
-  milliseconds pause = kFirstPause;
-  for (std::size_t round = 0;; ++round) {
-    if (auto outcome = try_endpoints(state, round)) return std::move(*outcome);
-    // A member holds a call before it redirects it, and serves it if it recovers in that time. That hold
-    // already spaces the rounds, so a longer pause would only delay the call.
-    if (state.redirected) pause = kFirstPause;
-    const bool waits =
-        settings_.waits_for_servers && state.tls_mismatches.size() < settings_.endpoints.size();
-    const SteadyTime limit = state.reached || waits
-                                 ? state.until.deadline
-                                 : std::min(state.until.deadline, state.began + settings_.dial_timeout);
-    if ((state.open.empty() && hooks_.now() + pause >= limit) ||
-        (!state.reached && raft::is_final_shortage(state.cause)))
+  Failover& failover = state.failover.emplace(settings_, preferred_);
+  for (bool is_first_round = true;; is_first_round = false) {
+    if (auto outcome = try_endpoints(state, is_first_round)) return std::move(*outcome);
+    const milliseconds pause = failover.end_round(preferred_);
+    if (state.open.empty() && failover.gives_up({state.began, state.until.deadline}, hooks_.now() + pause))
       return std::unexpected(describe(state));
     wait(state, pause);
-    pause = std::min(pause * 2, kPauseMax);
   }
 }
 
-std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::size_t round) {
-  const std::size_t count = settings_.endpoints.size();
-  std::vector<std::size_t> candidates = endpoints_from(settings_, preferred_);
+std::optional<Result<std::string>> Client::try_endpoints(CallState& state, bool is_first_round) {
+  Failover& failover = *state.failover;
   // If the deadline ended a write that a member is about to redirect, its outcome would be unknown.
-  const bool needs_margin =
-      std::exchange(state.redirected, false) && state.idempotency != Idempotency::kIdempotent;
+  const bool needs_margin = failover.was_redirected() && state.idempotency != Idempotency::kIdempotent;
   const SteadyTime last_start = state.until.deadline - (needs_margin ? kRedirectDelayMax : milliseconds(0));
-  std::size_t final_refusals = 0;
-  for (std::size_t i = 0; i < count; ++i) {
-    const bool is_late = (round > 0 || i > 0 ? hooks_.now() : state.began) >= last_start;
+  for (bool is_first = is_first_round; !failover.candidates().empty(); is_first = false) {
+    const bool is_late = (is_first ? state.began : hooks_.now()) >= last_start;
     if (state.open.empty() && (is_late || state.until.stop.stop_requested()))
       return std::unexpected(describe(state));
-    const auto chosen = choose_endpoint(state, candidates);
+    const auto chosen = choose_endpoint(state);
     if (!chosen) break;
-    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, *chosen, count - i));
-    const std::size_t index = outcome.endpoint;
-    const Retry retry = outcome.error_class.retry;
-    if (outcome.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
+    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, *chosen, failover.candidates().size() + 1));
+    const FailedAttempt& failure = outcome.failure;
+    const std::size_t index = failure.endpoint;
+    const Retry retry = failure.error_class.retry;
+    if (failure.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
       // A write that cannot be repeated has waited in vain, and the next one must not do the same.
-      preferred_ = outcome.status.code == Code::kDeadlineExceeded ? (index + 1) % count : index;
+      preferred_ =
+          outcome.status.code == Code::kDeadlineExceeded ? (index + 1) % settings_.endpoints.size() : index;
     }
     if (outcome.status.ok()) return std::move(outcome.response);
-    state.reached = state.reached || outcome.sent;
-    state.redirected = state.redirected || is_redirect(outcome.status);
-    if (outcome.cause == raft::Cause::kTlsMismatch) state.tls_mismatches.insert(index);
-    state.cause = i == 0 ? outcome.cause : std::max(state.cause, outcome.cause);
     // An attempt to connect that the deadline has cut short says less than the one before it.
-    if (outcome.sent || !is_over(state) || !state.descriptions.contains(index))
-      state.descriptions[index] = outcome.description;
+    if (failure.sent || !is_over(state) || !failover.has_failed(index)) failover.record(failure);
     state.expired = state.write_id && !state.uncertain && is_expired_session(outcome.status);
     if (retry == Retry::kNever) return std::unexpected(describe_refusal(state, outcome));
     state.uncertain = state.uncertain || outcome.uncertain;
-    if (outcome.interrupted) state.interruption = outcome.description;
-    if (outcome.sent || !state.reached) state.last = outcome.error_class;
-    if (retry == Retry::kLater) return std::nullopt;
-    if (retry == Retry::kElsewhere) ++final_refusals;
+    if (outcome.interrupted) state.interruption = client::describe(settings_, failure);
   }
-  if (final_refusals == count && state.open.empty()) return std::unexpected(describe(state));
   return std::nullopt;
 }
 
-std::optional<std::size_t> Client::choose_endpoint(CallState& state, std::vector<std::size_t>& candidates) {
+std::optional<std::size_t> Client::choose_endpoint(CallState& state) {
   state.dial_error.reset();
+  std::vector<std::size_t>& candidates = state.failover->candidates();
   if (const std::size_t first = candidates.front();
       only_waits(state, first) || open_channel(first, nullptr)) {
     candidates.erase(candidates.begin());
     return first;
   }
-  // Members that have responded may be able to serve soon, so a silent one must not delay the next round.
-  const auto if_silent = state.reached ? Dialer::IfSilent::kReturn : Dialer::IfSilent::kWait;
-  auto dialed = dialer_of(state).next(candidates, if_silent, {.stop = state.until.stop});
-  if (!dialed) {
-    for (const std::size_t index : candidates)
-      state.descriptions.emplace(index, settings_.endpoints[index].text + ": could not connect: no response");
-    return std::nullopt;
-  }
+  auto dialed = dialer_of(state).next(*state.failover, {.stop = state.until.stop});
+  if (!dialed) return std::nullopt;
   if (dialed->channel) {
     open_channel(dialed->endpoint, std::move(*dialed->channel));
   } else {
@@ -325,9 +285,13 @@ Dialer& Client::dialer_of(CallState& state) {
   options.is_connected = [this, &state](std::size_t index) {
     return only_waits(state, index) || open_channel(index, nullptr);
   };
+  return state.dialer.emplace(settings_, loop(), std::move(options));
+}
+
+rpc::ClientLoop& Client::loop() {
   const std::lock_guard lock(mutex_);
   if (!loop_) loop_ = rpc::ClientLoop::create();
-  return state.dialer.emplace(settings_, *loop_, std::move(options));
+  return *loop_;
 }
 
 /// Whether the turn of an endpoint sends no new attempt: it already has an open one, a result is waiting to
@@ -368,10 +332,11 @@ Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t
                                                    std::size_t endpoints_left) {
   for (;;) {
     Attempt outcome = attempt(state, index, endpoints_left);
-    log_attempt(state.path, outcome.description);
-    const bool refused = !settings_.user.empty() && state.path != etcdserverpb::Auth::Authenticate.path &&
+    log_attempt(state.path, outcome);
+    const bool refused = !outcome.status.ok() && !settings_.user.empty() &&
+                         state.path != etcdserverpb::Auth::Authenticate.path &&
                          is_refused_token(outcome.status.message, state.token);
-    if (!refused || state.refreshes == kRefreshesMax) return outcome;
+    if (!refused || state.refreshes == kTokensRefusedMax) return outcome;
     ++state.refreshes;
     forget_token(state.token);
     auto again = token_until(state.began, state.until);
@@ -382,7 +347,7 @@ Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t
     // An earlier attempt may still have been applied.
     if (state.uncertain) {
       return fail(ErrorCode::kOutcomeUnknown,
-                  std::string(kUnknownText) + join(state.descriptions) + "; " + again.error().text);
+                  std::string(kUnknownText) + state.failover->summary() + "; " + again.error().text);
     }
     return std::unexpected(std::move(again.error()));
   }
@@ -390,18 +355,10 @@ Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t
 
 Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t endpoints_left) {
   if (only_waits(state, index)) return await_attempt(state, index, endpoints_left);
-  const Endpoint& endpoint = settings_.endpoints[index];
   auto channel = channel_to(index, state);
   if (!channel) {
-    const raft::Error& error = channel.error();
-    // A certificate or key that cannot be used will not work at other endpoints either.
-    const bool is_permanent = error.code != raft::ErrorCode::kUnavailable;
-    return {.endpoint = index,
-            .status = {Code::kUnavailable, error.text()},
-            .error_class = is_permanent ? ErrorClass{ErrorCode::kNoPermission}
-                                        : ErrorClass{ErrorCode::kUnreachable, Retry::kAnywhere},
-            .description = endpoint.text + ": " + describe_connect_error(settings_, endpoint, error),
-            .cause = error.cause};
+    return {.failure = failure_to_connect(settings_, index, channel.error()),
+            .status = {Code::kUnavailable, channel.error().text()}};
   }
   if (!state.open.has_result()) send_to(**channel, state, index);
   return await_attempt(state, index, endpoints_left);
@@ -447,23 +404,16 @@ Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::
                             : state.open.take();
   if (ends && result.status.code == Code::kCancelled && !state.until.stop.stop_requested())
     result.status = late;
-  Attempt outcome{.endpoint = from,
-                  .status = result.status,
-                  .response = std::move(result.response),
-                  .sent = result.sent,
-                  .description = explain(result.status)};
-  outcome.error_class = classify(outcome.status, outcome.sent, state.idempotency);
-  outcome.uncertain =
-      state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;
+  if (result.status.ok())
+    return {.failure = {.endpoint = from, .sent = result.sent}, .response = std::move(result.response)};
+  Attempt outcome{.failure = failure_of_call(from, result.status, result.sent, state.idempotency),
+                  .status = result.status};
+  outcome.uncertain = state.idempotency != Idempotency::kIdempotent &&
+                      outcome.failure.error_class.code == ErrorCode::kOutcomeUnknown;
   outcome.interrupted =
-      classify(outcome.status, outcome.sent, Idempotency::kDeduplicated).code == ErrorCode::kOutcomeUnknown;
-  if (outcome.status.ok()) {
-    outcome.description = "OK";
-  } else if (outcome.status.code == Code::kDeadlineExceeded && !is_silent && state.timeouts.contains(from)) {
-    outcome.description = "no response within " + raft::format_duration(state.timeouts[from]);
-  }
-  const std::string prefix = settings_.endpoints[from].text + ": ";
-  if (!outcome.description.starts_with(prefix)) outcome.description.insert(0, prefix);
+      classify(result.status, result.sent, Idempotency::kDeduplicated).code == ErrorCode::kOutcomeUnknown;
+  if (result.status.code == Code::kDeadlineExceeded && !is_silent && state.timeouts.contains(from))
+    outcome.failure.message = "no response within " + raft::format_duration(state.timeouts[from]);
   return outcome;
 }
 
@@ -483,42 +433,31 @@ raft::Result<std::shared_ptr<rpc::Channel>> Client::channel_to(std::size_t index
 }
 
 Error Client::describe(const CallState& state) const {
-  const std::string descriptions = join(state.descriptions);
-  const auto limit = std::chrono::ceil<milliseconds>(state.until.deadline - state.began);
-  const std::string waited =
-      raft::format_duration(state.until.deadline == SteadyTime::max() ? milliseconds(0) : limit);
-  if (state.uncertain) return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + descriptions};
+  const std::string summary = state.failover->summary();
+  if (state.uncertain) return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + summary};
   if (state.until.stop.stop_requested()) return {ErrorCode::kCancelled, "cancelled"};
-  if (limit.count() <= 0) return {ErrorCode::kTimeout, "the deadline has passed"};
+  if (state.until.deadline <= state.began) return {ErrorCode::kTimeout, "the deadline has passed"};
   std::string effect = "the request was not applied";
   if (!state.interruption.empty()) {
     effect = "the request was interrupted";
-    if (!descriptions.contains(state.interruption)) effect += ": " + state.interruption;
+    if (!summary.contains(state.interruption)) effect += ": " + state.interruption;
   }
-  switch (state.last.code) {
-    case ErrorCode::kUnreachable:
-      return {ErrorCode::kUnreachable, "no endpoint could be reached: " + descriptions, state.cause};
-    case ErrorCode::kTimeout:
-      return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions, state.cause};
-    default:
-      return {state.last.code,
-              (state.last.retry == Retry::kElsewhere ? "gave up" : "gave up after " + waited) + " (" +
-                  effect + "): " + descriptions + advice(settings_, state.descriptions),
-              state.cause};
-  }
+  return state.failover->error({state.began, state.until.deadline}, effect);
 }
 
 Error Client::describe_refusal(const CallState& state, const Attempt& attempt) const {
+  const ErrorClass& error_class = attempt.failure.error_class;
   if (state.expired) return {ErrorCode::kTemporary, "the request was not applied: " + attempt.status.message};
-  const bool lost = state.uncertain && !determines_outcome(attempt.status, attempt.error_class);
-  if (lost || attempt.error_class.code == ErrorCode::kOutcomeUnknown) {
-    return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + join(state.descriptions)};
-  }
-  return {attempt.error_class.code, attempt.status.message};
+  const bool lost = state.uncertain && !determines_outcome(attempt.status, error_class);
+  if (lost || error_class.code == ErrorCode::kOutcomeUnknown)
+    return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + state.failover->summary()};
+  return {.code = error_class.code, .text = attempt.status.message, .reason = attempt.failure.reason};
 }
 
-void Client::log_attempt(std::string_view path, const std::string& description) {
+void Client::log_attempt(std::string_view path, const Attempt& attempt) {
   if (log_ == nullptr) return;
+  const std::string description =
+      client::describe(settings_, attempt.failure) + (attempt.status.ok() ? "OK" : "");
   const std::lock_guard lock(mutex_);
   *log_ << "debug: " << path << " to " << description << '\n' << std::flush;
 }

@@ -21,12 +21,12 @@ namespace kv::client {
 class Dialer;
 class Pages;
 class TokenCache;
-class WatchHub;
 class WriteSession;
+struct Background;
 
 struct KeyRange {
   std::string key;
-  std::string range_end;  ///< the first key after the range; empty: only `key`; a zero byte: no end
+  std::string range_end = {};  ///< the first key after the range; empty: only `key`; a zero byte: no end
 };
 
 /// Returns the range of all keys that start with `prefix`, which may be empty.
@@ -82,7 +82,7 @@ class KV_EXPORT Client {
   Result<std::vector<mvccpb::KeyValue>> list(KeyRange range, const Until& until = {});
   /// Returns the revision of the write.
   Result<std::int64_t> put(std::string key, std::string value, const Until& until = {});
-  /// The same for a key that is deleted when the lease ends; see Lease::id(). The ID 0 is refused.
+  /// The same for a key that is deleted when the lease ends; see Lease::id(). It must have been granted.
   Result<std::int64_t> put_with_lease(std::string key, std::string value, std::int64_t lease,
                                       const Until& until = {});
   /// Returns the number of deleted keys.
@@ -119,7 +119,7 @@ class KV_EXPORT Client {
 
  private:
   friend class Pages;
-  friend class Watcher;
+  friend struct Background;
   friend struct PreferredEndpoint;
   struct Attempt;
   struct CallState;
@@ -142,12 +142,11 @@ class KV_EXPORT Client {
   void wait(const CallState& state, SteadyTime::duration silence) const;
   /// Like wait(), but returns early if the endpoint does not respond to a probe.
   void wait_while_alive(const CallState& state, std::size_t index, SteadyTime::duration silence);
-  /// Makes one attempt at each endpoint, but stops when the other endpoints would respond in the same way.
-  /// Returns nothing if the call can be retried.
-  std::optional<Result<std::string>> try_endpoints(CallState& state, std::size_t round);
-  /// Removes the endpoint for the next attempt from `candidates`. Returns nothing if all are still
-  /// connecting.
-  std::optional<std::size_t> choose_endpoint(CallState& state, std::vector<std::size_t>& candidates);
+  /// Makes the attempts of one round. Returns nothing if the call can be retried.
+  std::optional<Result<std::string>> try_endpoints(CallState& state, bool is_first_round);
+  /// Returns nothing if all endpoints that are left in this round are still connecting.
+  std::optional<std::size_t> choose_endpoint(CallState& state);
+  rpc::ClientLoop& loop();
   Dialer& dialer_of(CallState& state);
   /// Whether the next attempt at this endpoint only waits for the result of an earlier one.
   [[nodiscard]] bool only_waits(const CallState& state, std::size_t index) const;
@@ -155,14 +154,14 @@ class KV_EXPORT Client {
   std::shared_ptr<rpc::Channel> open_channel(std::size_t index, std::shared_ptr<rpc::Channel> dialed);
   Attempt attempt(CallState& state, std::size_t index, std::size_t endpoints_left);
   /// Makes one attempt. If the token is refused, requests a new one and repeats the attempt, at most
-  /// kRefreshesMax times.
+  /// kTokensRefusedMax times.
   Result<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
   std::chrono::milliseconds attempt_timeout(const CallState& state) const;
   [[nodiscard]] bool is_over(const CallState& state) const;
   raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, CallState& state);
   Error describe(const CallState& state) const;
   Error describe_refusal(const CallState& state, const Attempt& attempt) const;
-  void log_attempt(std::string_view path, const std::string& description);
+  void log_attempt(std::string_view path, const Attempt& attempt);
 
   const Settings settings_;
   std::ostream* const log_;
@@ -170,7 +169,7 @@ class KV_EXPORT Client {
   std::shared_ptr<TokenCache> token_;  // shared with clients of the same cluster and user
   const std::unique_ptr<TokenCache> session_id_;
   const std::unique_ptr<WriteSession> session_;
-  const std::shared_ptr<WatchHub> watches_;  // shared with the watchers
+  const std::shared_ptr<Background> background_;
   std::atomic<std::size_t> preferred_ = 0;
 
   std::mutex mutex_;  // guards the members below

@@ -9,12 +9,6 @@
 
 namespace kv::client {
 
-std::vector<std::size_t> endpoints_from(const Settings& settings, std::size_t first) {
-  std::vector<std::size_t> indexes(settings.endpoints.size());
-  for (std::size_t i = 0; i < indexes.size(); ++i) indexes[i] = (first + i) % indexes.size();
-  return indexes;
-}
-
 std::size_t PreferredEndpoint::of(Client& client) {
   return client.preferred_;
 }
@@ -46,6 +40,13 @@ std::optional<Dialer::Dialed> Dialer::next(std::vector<std::size_t>& candidates,
                         [this] { return has_changed_; });
   }
   return std::nullopt;
+}
+
+std::optional<Dialer::Dialed> Dialer::next(Failover& failover, const Until& until) {
+  auto dialed =
+      next(failover.candidates(), failover.has_reached() ? IfSilent::kReturn : IfSilent::kWait, until);
+  if (!dialed) failover.skip_silent();
+  return dialed;
 }
 
 std::optional<Dialer::Dialed> Dialer::take_result(const std::vector<std::size_t>& candidates,
@@ -98,8 +99,9 @@ raft::Result<std::shared_ptr<rpc::Channel>> Dialer::connect(std::size_t endpoint
 rpc::ChannelOptions Dialer::options_for(std::size_t endpoint) const {
   using std::chrono::milliseconds;
   const auto left = std::chrono::ceil<milliseconds>(options_.deadline - SteadyTime::clock::now());
-  return channel_options(settings_, settings_.endpoints[endpoint],
-                         std::min(std::max(left, milliseconds(1)), settings_.dial_timeout));
+  return channel_options(
+      settings_, settings_.endpoints[endpoint],
+      std::min({std::max(left, milliseconds(1)), options_.timeout, settings_.dial_timeout}));
 }
 
 }  // namespace kv::client

@@ -14,14 +14,12 @@
 #include <vector>
 
 #include "libkv/client/client.h"
+#include "libkv/client/failover.h"
 
 namespace kv::client {
 
 /// How long an attempt to connect makes no progress before the next endpoint is tried as well.
 inline constexpr std::chrono::milliseconds kHeadStart{100};
-
-/// Returns the indexes of all endpoints, beginning with `first`.
-std::vector<std::size_t> endpoints_from(const Settings& settings, std::size_t first);
 
 /// The index of the endpoint at which a client begins its next call. Streams begin there too, and change it
 /// when they find that endpoint faulty, so that a process pays for a fault only once. Thread-safe.
@@ -45,7 +43,8 @@ struct PreferredEndpoint {
 class Dialer {
  public:
   struct Options {
-    SteadyTime deadline = SteadyTime::max();  ///< shortens Settings::dial_timeout
+    SteadyTime deadline = SteadyTime::max();           ///< shortens Settings::dial_timeout
+    std::chrono::milliseconds timeout = kDurationMax;  ///< does so for each attempt
     /// Optional. Whether the caller can use an endpoint without a new connection.
     std::function<bool(std::size_t endpoint)> is_connected;
     decltype(ClientHooks::dial) hook;  ///< if set, it is called instead, on the caller's thread
@@ -65,10 +64,11 @@ class Dialer {
   /// from the list. Returns nothing if the list is empty, or because of `if_silent` or `until`. The other
   /// attempts go on, and a later call returns their results.
   std::optional<Dialed> next(std::vector<std::size_t>& candidates, IfSilent if_silent, const Until& until);
+  /// The same for the candidates of `failover`. Members that have responded may be able to serve soon, so a
+  /// silent one does not delay the next round. If this returns nothing, the round is over.
+  std::optional<Dialed> next(Failover& failover, const Until& until);
   /// Connects to one endpoint, on this thread.
   raft::Result<std::shared_ptr<rpc::Channel>> connect(std::size_t endpoint, const std::stop_token& stop);
-  /// Whether next() has not returned the results of all attempts yet.
-  [[nodiscard]] bool is_busy() const { return !threads_.empty(); }
 
  private:
   struct Progress {

@@ -1,6 +1,7 @@
 // The results of the client: a value, or an error. The client reports no error as an exception.
 #pragma once
 
+#include <cstdint>
 #include <expected>
 #include <string>
 #include <utility>
@@ -29,10 +30,43 @@ enum class ErrorCode {
   kInternal,         ///< any other error of the server
 };
 
+/// What exactly has happened, for the errors that programs tell apart from others with the same code. Most
+/// are errors of etcd's API. Later releases may add values.
+enum class Reason : std::uint8_t {
+  kOther,
+  kNoServer,      ///< nothing accepts connections at the endpoint
+  kOtherCluster,  ///< a watch cannot continue, because the cluster was replaced, for example by a restore
+  kNoLeader,
+  kUnhealthyCluster,  ///< a change of members must wait until they are connected
+  kTooManyRequests,
+  kNoSpace,
+  kRequestTooLarge,  ///< for --max-request-bytes
+  kMessageTooLarge,  ///< a request or a response, for gRPC
+  kTooManyOperations,
+  kFutureRevision,
+  kKeyNotFound,
+  kLeaseNotFound,
+  kLeaseExists,
+  kMemberNotFound,
+  kNoDowngrade,
+  kLoginNeeded,
+  kLoginFailed,
+  kTokenRefused,
+  kPermissionDenied,
+  kAuthenticationDisabled,
+  kUserNotFound,
+  kUserExists,
+  kRoleNotFound,
+  kRoleExists,
+  kNoRootUser,
+  kNoRootRole,  ///< the user root does not have it
+};
+
 struct Error {
   ErrorCode code = ErrorCode::kInternal;
   std::string text;  ///< one line: the message of the server, or what happened at each endpoint
   raft::Cause cause = raft::Cause::kOther;  ///< for example, what this process has lacked
+  Reason reason = Reason::kOther;
 
   /// Whether the same call may succeed later, and can safely be repeated.
   [[nodiscard]] bool is_temporary() const {

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
-
-#include "libraft/base/descriptors.h"
 
 namespace kv::client {
 namespace {
@@ -17,37 +17,55 @@ using rpc::Status;
 
 struct KnownError {
   std::string_view text;
-  ErrorClass error_class;
+  Reason reason = Reason::kOther;
+  /// Set if the message says more than its status code. It then means that the request was not applied.
+  std::optional<ErrorClass> error_class = std::nullopt;
 };
 
-/// Error messages that say more than their status code. All of them mean that the request was not applied.
-constexpr std::array kKnownErrors = {
-    KnownError{"etcdserver: no leader", {kTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: leader changed", {kTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: too many requests", {kTemporary, Retry::kAnywhere}},
-    KnownError{"raft proposal dropped", {kTemporary, Retry::kAnywhere}},
-    KnownError{"etcdserver: rpc not supported for learner", {kTemporary, Retry::kElsewhere}},
-    KnownError{"etcdserver: unhealthy cluster", {kTemporary, Retry::kLater}},
-    KnownError{"etcdserver: not leader", {kTemporary}},
-    KnownError{"etcdserver: request timed out, leader transfer took too long", {kTemporary}},
-    KnownError{"etcdserver: re-configuration failed due to not enough started members", {kConflict}},
-    KnownError{"etcdserver: invalid client api version", {kProtocol}},
-    KnownError{"etcdserver: key not found", {kNotFound}},
-    KnownError{"etcdserver: request is too large", {kLimit}},
-    KnownError{"etcdserver: too many operations in txn request", {kLimit}},
-    KnownError{"etcdserver: mvcc: database space exceeded", {kLimit}},
-    KnownError{"etcdserver: mvcc: required revision has been compacted", {kCompacted}},
-    KnownError{"etcdserver: user name is empty", {kNoPermission}},
-    KnownError{"etcdserver: authentication failed, invalid user ID or password", {kNoPermission}},
-    KnownError{"etcdserver: revision of auth store is old", {kNoPermission}},
-    KnownError{"auth: authentication failed, password was given for no password user", {kNoPermission}},
-    KnownError{"bcrypt: password length exceeds 72 bytes", {kLimit}},
-    KnownError{"auth: permission denied", {kNoPermission}},
-    KnownError{"etcdserver: user name not found", {kNotFound}},
-    KnownError{"etcdserver: role name not found", {kNotFound}},
-    KnownError{"etcdserver: role is not granted to the user", {kNotFound}},
-    KnownError{"etcdserver: permission is not granted to the role", {kNotFound}},
-};
+constexpr auto kKnownErrors = std::to_array<KnownError>({
+    {"etcdserver: no leader", Reason::kNoLeader, ErrorClass{kTemporary, Retry::kAnywhere}},
+    {"etcdserver: leader changed", {}, ErrorClass{kTemporary, Retry::kAnywhere}},
+    {"etcdserver: too many requests", Reason::kTooManyRequests, ErrorClass{kTemporary, Retry::kAnywhere}},
+    {"raft proposal dropped", {}, ErrorClass{kTemporary, Retry::kAnywhere}},
+    {"etcdserver: rpc not supported for learner", {}, ErrorClass{kTemporary, Retry::kElsewhere}},
+    {"etcdserver: unhealthy cluster", Reason::kUnhealthyCluster, ErrorClass{kTemporary, Retry::kLater}},
+    {"etcdserver: not leader", {}, ErrorClass{kTemporary}},
+    {"etcdserver: request timed out, leader transfer took too long", {}, ErrorClass{kTemporary}},
+    {"etcdserver: re-configuration failed due to not enough started members", {}, ErrorClass{kConflict}},
+    {"etcdserver: member not found", Reason::kMemberNotFound},
+    {"etcdserver: no inflight downgrade job", Reason::kNoDowngrade},
+    {"etcdserver: invalid client api version", {}, ErrorClass{kProtocol}},
+    {"etcdserver: key not found", Reason::kKeyNotFound, ErrorClass{kNotFound}},
+    {"etcdserver: request is too large", Reason::kRequestTooLarge, ErrorClass{kLimit}},
+    {"etcdserver: too many operations in txn request", Reason::kTooManyOperations, ErrorClass{kLimit}},
+    {"etcdserver: mvcc: database space exceeded", Reason::kNoSpace, ErrorClass{kLimit}},
+    {"etcdserver: mvcc: required revision has been compacted", {}, ErrorClass{kCompacted}},
+    {"etcdserver: mvcc: required revision is a future revision", Reason::kFutureRevision},
+    {"etcdserver: requested lease not found", Reason::kLeaseNotFound},
+    {"etcdserver: lease already exists", Reason::kLeaseExists},
+    {"etcdserver: authentication is not enabled", Reason::kAuthenticationDisabled},
+    {"etcdserver: user name is empty", Reason::kLoginNeeded, ErrorClass{kNoPermission}},
+    {"etcdserver: authentication failed, invalid user ID or password", Reason::kLoginFailed,
+     ErrorClass{kNoPermission}},
+    {"auth: authentication failed, password was given for no password user", Reason::kLoginFailed,
+     ErrorClass{kNoPermission}},
+    {"etcdserver: invalid auth token", Reason::kTokenRefused},
+    {"etcdserver: revision of auth store is old", Reason::kTokenRefused, ErrorClass{kNoPermission}},
+    {"bcrypt: password length exceeds 72 bytes", {}, ErrorClass{kLimit}},
+    {"etcdserver: permission denied", Reason::kPermissionDenied},
+    {"auth: permission denied", Reason::kPermissionDenied, ErrorClass{kNoPermission}},
+    {"etcdserver: user name not found", Reason::kUserNotFound, ErrorClass{kNotFound}},
+    {"etcdserver: user name already exists", Reason::kUserExists},
+    {"etcdserver: role name not found", Reason::kRoleNotFound, ErrorClass{kNotFound}},
+    {"etcdserver: role name already exists", Reason::kRoleExists},
+    {"etcdserver: root user does not exist", Reason::kNoRootUser},
+    {"etcdserver: root user does not have root role", Reason::kNoRootRole},
+    {"etcdserver: role is not granted to the user", {}, ErrorClass{kNotFound}},
+    {"etcdserver: permission is not granted to the role", {}, ErrorClass{kNotFound}},
+});
+
+/// gRPC has no code for a message that is too large, only texts with these words.
+constexpr std::string_view kTooLarge = " message larger than max ";
 
 std::optional<ErrorClass> find_known_error(const Status& status) {
   const std::string_view message = status.message;
@@ -56,9 +74,8 @@ std::optional<ErrorClass> find_known_error(const Status& status) {
     return status.code == Code::kUnavailable ? ErrorClass{kTemporary, Retry::kAnywhere}
                                              : ErrorClass{kProtocol};
   }
-  const auto found = std::ranges::find(kKnownErrors, message, &KnownError::text);
-  if (found == kKnownErrors.end()) return std::nullopt;
-  return found->error_class;
+  const auto* const found = std::ranges::find(kKnownErrors, message, &KnownError::text);
+  return found == kKnownErrors.end() ? std::nullopt : found->error_class;
 }
 
 /// For errors after which the request may have been applied. A write can be sent again only in a session; for
@@ -177,18 +194,60 @@ bool is_expired_session(const Status& status) {
 }
 
 bool is_refused_token(std::string_view message, std::string_view token) {
-  return message.ends_with("etcdserver: invalid auth token") ||
-         message.ends_with("etcdserver: revision of auth store is old") ||
-         (token.empty() && message.ends_with("etcdserver: user name is empty"));
+  const Reason reason = reason_of(message);
+  return reason == Reason::kTokenRefused || (token.empty() && reason == Reason::kLoginNeeded);
 }
 
-bool await_restart(const Settings& settings, SteadyTime began, raft::Cause cause, const Until& until) {
-  const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
-  if (is_late || !settings.waits_for_servers || cause == raft::Cause::kTlsMismatch ||
-      raft::is_final_shortage(cause))
-    return false;
-  pause_for(std::chrono::milliseconds(200), until);
-  return true;
+Reason reason_of(std::string_view message) {
+  if (message.starts_with("grpc: ") && message.contains(kTooLarge)) return Reason::kMessageTooLarge;
+  // The reason for which a watch was cancelled has "rpc error: code = ... desc = " before the message.
+  const auto* const found = std::ranges::find_if(
+      kKnownErrors, [message](const KnownError& known) { return message.ends_with(known.text); });
+  return found == kKnownErrors.end() ? Reason::kOther : found->reason;
+}
+
+// Without a number in brackets, it has exceeded gRPC's 2 GiB.
+std::optional<std::int64_t> refused_bytes(const Error& error) {
+  if (reason_of(error.text) != Reason::kMessageTooLarge) return std::nullopt;
+  const std::string_view rest =
+      std::string_view(error.text).substr(error.text.find(kTooLarge) + kTooLarge.size());
+  std::int64_t bytes = std::numeric_limits<std::int32_t>::max();
+  if (rest.starts_with('(')) std::from_chars(rest.data() + 1, rest.data() + rest.size(), bytes);
+  return bytes;
+}
+
+// The reason is usually the message of a status, and etcd's API has nothing else.
+ErrorCode code_of_cancel(std::string_view reason) {
+  if (reason.contains("permission denied") || reason.contains("auth") ||
+      reason.contains("user name is empty"))
+    return kNoPermission;
+  if (reason.contains("compacted")) return kCompacted;
+  return reason.contains("range is empty") ? kInvalidArgument : kInternal;
+}
+
+FailedAttempt failure_of_call(std::size_t endpoint, const Status& status, bool sent,
+                              Idempotency idempotency) {
+  if (status.ok()) {
+    return {.endpoint = endpoint,
+            .error_class = {kTemporary, Retry::kAnywhere},
+            .message = "the server ended the stream",
+            .sent = true};
+  }
+  return {.endpoint = endpoint,
+          .error_class = classify(status, sent, idempotency),
+          .message = explain(status),
+          .reason = reason_of(status.message),
+          .sent = sent,
+          .is_redirect = is_redirect(status)};
+}
+
+FailedAttempt failure_of_login(std::size_t endpoint, const Error& error) {
+  return {.endpoint = endpoint,
+          .error_class = {error.code, error.is_temporary() ? Retry::kAnywhere : Retry::kLater},
+          .message = error.text,
+          .cause = error.cause,
+          .reason = error.reason,
+          .sent = error.code != kUnreachable};
 }
 
 }  // namespace kv::client

@@ -1,8 +1,13 @@
-// Classifies failed calls: whether and when they can be retried, and which error the caller gets.
+// Classifies failed calls: whether and when they can be retried, and which error the caller gets. Only this
+// module and connect_error.h read the text of an error.
 #pragma once
 
 #include <condition_variable>
+#include <cstddef>
+#include <cstdint>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "libkv/api/proto/methods.pb.h"
@@ -28,6 +33,35 @@ struct ErrorClass {
 
   bool operator==(const ErrorClass&) const = default;
 };
+
+/// An attempt at one endpoint that has not succeeded.
+struct FailedAttempt {
+  std::size_t endpoint = 0;
+  ErrorClass error_class;
+  std::string message;                      ///< what happened, as text for the user
+  raft::Cause cause = raft::Cause::kOther;  ///< of a failure to connect
+  Reason reason = Reason::kOther;
+  bool sent = false;  ///< the server may have received the request
+  bool is_redirect = false;
+};
+
+/// For a call that has failed, or a stream that has ended.
+FailedAttempt failure_of_call(std::size_t endpoint, const rpc::Status& status, bool sent = true,
+                              Idempotency idempotency = Idempotency::kIdempotent);
+/// For a stream that was not opened, because the client has got no token.
+FailedAttempt failure_of_login(std::size_t endpoint, const Error& error);
+
+/// Recognizes the message of a status, or the reason why a watch was cancelled.
+KV_EXPORT Reason reason_of(std::string_view message);
+
+/// Returns the size of the message if a call has failed with Reason::kMessageTooLarge after it was sent.
+std::optional<std::int64_t> refused_bytes(const Error& error);
+
+/// Returns the error code for the reason with which a server has cancelled a watch.
+ErrorCode code_of_cancel(std::string_view reason);
+
+/// Maximum number of refused tokens in a row that are replaced. Users and roles may change again meanwhile.
+inline constexpr int kTokensRefusedMax = 3;
 
 /// Classifies the status of a call. `sent` says whether the server may have received the call (see
 /// rpc::UnaryResult). If a write was sent and the server did not report its outcome, the error code is
@@ -62,15 +96,6 @@ inline bool is_outage(const Error& error) {
   return error.is_temporary() && !raft::is_final_shortage(error.cause);
 }
 
-inline constexpr const char* kOtherCluster =
-    "the endpoints belong to different clusters, so the watch cannot continue";
-
-/// Whether a watch has ended because the cluster was replaced, for example by one that was restored from a
-/// backup.
-inline bool is_other_cluster(const Error& error) {
-  return error.text == kOtherCluster;
-}
-
 /// Sleeps for `time`, or as long as `until` permits.
 inline void pause_for(SteadyTime::duration time, const Until& until) {
   std::mutex mutex;
@@ -78,10 +103,5 @@ inline void pause_for(SteadyTime::duration time, const Until& until) {
   const SteadyTime end = std::min(until.deadline, std::chrono::steady_clock::now() + time);
   std::condition_variable_any().wait_until(lock, until.stop, end, [] { return false; });
 }
-
-/// For connections that Client does not make. Call it when no endpoint could be reached since `began`.
-/// Returns whether to try again (see Settings::waits_for_servers), and then pauses first.
-KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, raft::Cause cause,
-                             const Until& until = {});
 
 }  // namespace kv::client

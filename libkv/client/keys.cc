@@ -1,4 +1,5 @@
 // The short forms of the most common requests.
+#include "libkv/client/lease.h"
 #include "libkv/client/txn.h"
 
 namespace kv::client {
@@ -56,7 +57,7 @@ Result<std::int64_t> Client::put(std::string key, std::string value, const Until
 
 Result<std::int64_t> Client::put_with_lease(std::string key, std::string value, std::int64_t lease,
                                             const Until& until) {
-  if (lease == 0)
+  if (lease == 0 || lease == Lease::kNotGranted)
     return fail(ErrorCode::kInvalidArgument,
                 "the lease has not been granted; call grant() first, or use put()");
   const auto write = put_op(std::move(key), std::move(value), lease);

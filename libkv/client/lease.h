@@ -4,24 +4,33 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <limits>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
 
 #include "libkv/client/client.h"
+#include "libkv/client/executor.h"
 #include "libraft/base/boot_clock.h"
 
 namespace kv::client {
 
-/// Keeps a lease alive with an internal thread. One thread calls grant() and revoke(); the other methods are
-/// thread-safe.
+struct KeptLease;
+
+/// Keeps a lease alive. All leases of a client are renewed on one stream, which carries no calls and no
+/// events. One thread calls grant(), on_lost() and revoke(); the other methods are thread-safe.
 ///
 /// The lease counts as lost when a server reports that it does not exist, or when it has not been renewed and
 /// may expire after margin(). If the caller stops its work within margin() after the loss, it has stopped
 /// before another client can acquire the lock or become the leader.
 class KV_EXPORT Lease {
  public:
-  explicit Lease(Client& client) : client_(client) {}
+  /// What id() returns before grant(). It is not 0, which would mean that a key is permanent.
+  static constexpr std::int64_t kNotGranted = std::numeric_limits<std::int64_t>::min();
+
+  explicit Lease(Client& client);
   /// Calls revoke(), and ignores its result.
   ~Lease();
 
@@ -38,34 +47,40 @@ class KV_EXPORT Lease {
   /// Undoes tolerate_outages(), unless renewals are failing at the moment. Returns whether it did.
   [[nodiscard]] bool require_renewals();
 
-  /// For Client::put_with_lease() and put_op(), after grant().
+  /// For Client::put_with_lease() and put_op(). Before grant(), a write with this ID fails.
   [[nodiscard]] std::int64_t id() const { return id_; }
+  /// Whether grant() has succeeded, even if the lease was lost since.
+  [[nodiscard]] bool is_granted() const { return id_ != kNotGranted; }
   /// How long before its possible expiry the lease counts as lost: a quarter of the TTL, and at most 5
   /// seconds.
   [[nodiscard]] std::chrono::milliseconds margin() const;
   /// The lease does not expire before this time, which advances with each renewal.
-  [[nodiscard]] raft::BootClock::time_point valid_until() const { return valid_until_; }
+  [[nodiscard]] raft::BootClock::time_point valid_until() const;
   /// A stop is requested when the lease is lost or revoked. Pass it to the work that depends on the lease.
   /// Its callbacks may run on an internal thread, and must not revoke or destroy the lease.
-  [[nodiscard]] std::stop_token lost() const { return lost_.get_token(); }
+  [[nodiscard]] std::stop_token lost() const;
+  /// Calls `handler` once when the lease is lost, or now if it is lost already. This replaces an earlier
+  /// handler. revoke() and the destructor do not call it, and wait until it has returned, unless it is their
+  /// caller. It must not destroy the client. Without an executor, it runs on a thread of the client, possibly
+  /// at the same time as other handlers, so that those cannot delay it.
+  Result<void> on_lost(std::function<void()> handler, const Executor& executor = {});
   /// Empty until the lease is lost.
   [[nodiscard]] std::string loss_reason() const;
 
  private:
   friend class Lock;
 
-  void keep_alive(raft::BootClock::time_point renewed);
+  struct LossHandler;
+
+  void remove_handler();
 
   Client& client_;
-  std::int64_t id_ = 0;
-  std::chrono::milliseconds ttl_{0};
-  std::atomic<raft::BootClock::time_point> valid_until_;
+  const std::shared_ptr<Background> background_;
+  const std::shared_ptr<KeptLease> state_;  // shared with the locks that are held
+  std::atomic<std::int64_t> id_ = kNotGranted;
   std::atomic<std::uint64_t> locks_ = 0;  // numbers the keys of the locks that share this lease
-  std::stop_source lost_;
-  mutable std::mutex mutex_;  // guards the next two members
-  bool tolerates_outages_ = false;
-  std::string loss_reason_;
-  std::jthread keep_alive_thread_;
+  bool is_revoked_ = false;
+  std::shared_ptr<LossHandler> loss_handler_;
 };
 
 }  // namespace kv::client

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "libkv/client/error_class.h"
+#include "libkv/client/held_key.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
-#include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 
 namespace kv::client {
@@ -14,12 +14,6 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
-using etcdserverpb::WatchCreateRequest;
-
-constexpr std::chrono::milliseconds kLockRetryPause{100};
-/// A holder begins to watch its key after this time, from the revision of its turn. Short turns need no
-/// watch.
-constexpr std::chrono::milliseconds kWatchDelay{20};
 
 RangeRequest oldest_key_request(const std::string& prefix) {
   RangeRequest request = get_op(prefix_range(prefix)).request_range();
@@ -33,8 +27,7 @@ RangeRequest oldest_key_request(const std::string& prefix) {
 Result<bool> await_deletion(Client& client, const KeyRange& range, std::int64_t revision,
                             const Until& until) {
   if (until.is_over()) return false;
-  Watcher watcher(client, {.range = range, .revision = revision + 1, .filters = {WatchCreateRequest::NOPUT}});
-  ASSIGN_OR_RETURN(const auto response, watcher.next(until));
+  ASSIGN_OR_RETURN(const auto response, watch_deletions(client, range, revision)->next(until));
   return response.has_value();
 }
 
@@ -96,11 +89,11 @@ Lock::~Lock() {
 
 Result<RangeResponse> Lock::acquire(const Until& until) {
   if (own_lease_) {
-    if (options_.waits_through_outages && !watch_thread_.joinable()) lease_.tolerate_outages();
+    if (options_.waits_through_outages && !held_) lease_.tolerate_outages();
     RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
   } else if (options_.waits_through_outages) {
     return fail(ErrorCode::kInvalidArgument, "waits_through_outages needs a lock with a lease of its own");
-  } else if (lease_.id() == 0) {
+  } else if (!lease_.is_granted()) {
     return fail(ErrorCode::kInvalidArgument,
                 "the lease of the lock has not been granted; call grant() first");
   } else if (is_released_ || lease_.lost().stop_requested()) {
@@ -111,13 +104,10 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
   const std::stop_callback on_loss(lease_.lost(), [&either] { either.request_stop(); });
   auto entry = wait_for_turn({until.deadline, either.get_token()});
   if (lease_.lost().stop_requested()) return fail(ErrorCode::kLost, lease_.loss_reason());
-  if (entry && !watch_thread_.joinable()) {
-    auto thread = raft::start_thread(
-        "kv-lock", [this, revision = entry->header().revision()](const std::stop_token& released) {
-          watch_entry(revision, released);
-        });
-    if (!thread) return fail(ErrorCode::kTemporary, thread.error().text(), thread.error().cause);
-    watch_thread_ = std::move(*thread);
+  if (entry && !held_) {
+    auto held = std::make_shared<HeldKey>(client_, key_, revision_, lease_.state_);
+    RETURN_IF_ERROR(held->start(entry->header().revision()));
+    held_ = std::move(held);
   }
   return entry;
 }
@@ -127,9 +117,9 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
 Result<void> Lock::release(const Until& until) {
   const SteadyTime now = SteadyTime::clock::now();
   const Until limit{until.deadline > now ? until.deadline : now + lease_.margin(), until.stop};
+  if (held_) held_->stop();
   if (own_lease_) return lease_.revoke(limit);
   if (std::exchange(is_released_, true) || (revision_ == 0 && !is_in_doubt_)) return {};
-  watch_thread_.request_stop();
   const auto removed =
       client_.call(remove_op({key_}).request_delete_range(), limit, Idempotency::kIdempotent);
   if (!removed) {
@@ -210,42 +200,11 @@ Result<RangeResponse> Lock::take_turn(const Until& until) {
     if (limit.is_over()) return fail(ErrorCode::kTimeout, "the lease of the lock could not be renewed");
     pause_for(kLockRetryPause, limit);
   }
-  return read_entry({.stop = until.stop});
-}
-
-Result<RangeResponse> Lock::read_entry(const Until& until) {
-  RangeRequest request = get_op({key_}).request_range();
-  request.set_min_create_revision(revision_);
-  request.set_max_create_revision(revision_);
-  auto found = client_.call(request, until);
-  if (found && found->kvs_size() == 0) return fail(ErrorCode::kLost, "its key was deleted");
-  return found;
-}
-
-void Lock::watch_entry(std::int64_t revision, const std::stop_token& released) {
-  std::stop_source either;
-  const std::stop_callback on_release(released, [&either] { either.request_stop(); });
-  const std::stop_callback on_loss(lease_.lost(), [&either] { either.request_stop(); });
-  const Until until{.stop = either.get_token()};
-  pause_for(kWatchDelay, until);
-  while (!until.is_over()) {
-    const auto gone = await_deletion(client_, {key_}, revision, until);
-    if (gone) break;
-    if (gone.error().is_temporary()) {
-      pause_for(kLockRetryPause, until);
-      continue;
-    }
-    if (gone.error().code != ErrorCode::kCompacted) return;  // the loss of the lease is still detected
-    const auto found = read_entry(until);
-    if (!found && found.error().is_temporary()) continue;
-    if (!found) break;
-    revision = found->header().revision();
-  }
-  if (!released.stop_requested()) lease_.abandon("its key was deleted");
+  return read_lock_key(client_, key_, revision_, {.stop = until.stop});
 }
 
 Result<void> Lock::proclaim(std::string value, const Until& until) {
-  if (watch_thread_.joinable() && !is_released_ && !lease_.lost().stop_requested()) {
+  if (held_ && !is_released_ && !lease_.lost().stop_requested()) {
     Txn txn;
     txn.when(create_revision_of(key_) == revision_).then(put_op(key_, std::move(value), lease_.id()));
     ASSIGN_OR_RETURN(const TxnOutcome result, txn.commit(client_, until));
@@ -270,7 +229,8 @@ Result<void> observe_leaders(Client& client, const std::string& name, const Lead
       continue;
     }
     // If the history was compacted or replaced, the current leader is read again.
-    if (!changed && changed.error().code != ErrorCode::kCompacted && !is_other_cluster(changed.error()))
+    if (!changed && changed.error().code != ErrorCode::kCompacted &&
+        changed.error().reason != Reason::kOtherCluster)
       return std::unexpected(changed.error());
     revision = changed ? **changed : 0;
   }

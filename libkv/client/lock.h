@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -11,15 +12,17 @@
 
 namespace kv::client {
 
+class HeldKey;
+
 struct LockOptions {
   std::string name;
-  std::string value;             ///< what observers see while the lock is held
+  std::string value = {};        ///< what observers see while the lock is held
   std::chrono::seconds ttl{10};  ///< the lock is released this long after its holder has died
   /// How many clients can hold the lock at the same time; more than 1 makes it a semaphore. Clients that
   /// disagree about the number never hold it together.
   std::int64_t slots = 1;
   /// Optional. acquire() calls it with the oldest key in the queue each time before it waits.
-  std::function<void(const mvccpb::KeyValue& holder)> on_wait;
+  std::function<void(const mvccpb::KeyValue& holder)> on_wait = {};
   /// Keeps the place in the queue while the cluster is unavailable, instead of failing with kLost when the
   /// lease cannot be renewed. The holder of the lock always gives up.
   bool waits_through_outages = false;
@@ -53,8 +56,8 @@ class KV_EXPORT Lock {
   /// expires. Further calls do nothing.
   Result<void> release(const Until& until = {});
 
-  /// lease().lost() reports the loss of the lock, also if its key is deleted. It reports a release only if
-  /// the lease is the lock's own.
+  /// lease().lost() and lease().on_lost() report the loss of the lock, also if its key is deleted. lost()
+  /// reports a release too if the lease is the lock's own.
   [[nodiscard]] Lease& lease() { return lease_; }
   /// NAME/ followed by the lease ID in hexadecimal, for a shared lease by -NUMBER, and for a semaphore by
   /// -of-SLOTS.
@@ -69,9 +72,6 @@ class KV_EXPORT Lock {
   Result<etcdserverpb::RangeResponse> wait_for_turn(const Until& until);
   /// Waits until the lease is certain to last, and reads the key.
   Result<etcdserverpb::RangeResponse> take_turn(const Until& until);
-  /// Fails with kLost if the key was deleted.
-  Result<etcdserverpb::RangeResponse> read_entry(const Until& until);
-  void watch_entry(std::int64_t revision, const std::stop_token& released);
 
   Client& client_;
   const LockOptions options_;
@@ -81,7 +81,7 @@ class KV_EXPORT Lock {
   std::int64_t revision_ = 0;
   bool is_in_doubt_ = false;  // a request that writes the key may still be on its way
   bool is_released_ = false;
-  std::jthread watch_thread_;  // runs while the lock is held; last, because it uses the other members
+  std::shared_ptr<HeldKey> held_;  // once the lock was acquired
 };
 
 /// Reads the key and value of the current holder of a lock. The response has no key if there is none.

@@ -23,11 +23,11 @@
 #include "libkv/client/pages.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>
 
+#include "libkv/client/error_class.h"
 #include "libkv/client/outline.h"
 #include "libraft/base/thread.h"
 
@@ -46,19 +46,6 @@ constexpr std::int64_t kPageGrowthMax = 2;
 constexpr std::int64_t kBytesAfterTimeout = 256 << 20;
 /// A list reserves memory for at most this many keys before they have arrived.
 constexpr std::uint64_t kReservedKeysMax = 1U << 20U;
-
-/// Returns the size of the response if it has failed for being too large, at the client or at the server.
-/// gRPC has no code for that, only these texts. Without a number in brackets, it has exceeded gRPC's 2 GiB.
-std::optional<std::int64_t> refused_bytes(const Error& error) {
-  constexpr std::string_view kTooLarge = " message larger than max ";
-  const std::string_view text = error.text;
-  const std::size_t found = text.find(kTooLarge);
-  if (!text.starts_with("grpc: ") || found == std::string_view::npos) return std::nullopt;
-  const std::string_view rest = text.substr(found + kTooLarge.size());
-  std::int64_t bytes = std::numeric_limits<std::int32_t>::max();
-  if (rest.starts_with('(')) std::from_chars(rest.data() + 1, rest.data() + rest.size(), bytes);
-  return bytes;
-}
 
 }  // namespace
 

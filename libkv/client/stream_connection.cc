@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
 #include "libraft/base/waiting.h"
 
@@ -21,15 +22,9 @@ StreamConnection::~StreamConnection() {
   close();
 }
 
-const Endpoint& StreamConnection::endpoint() const {
-  const auto& endpoints = client_.settings().endpoints;
-  return endpoints[endpoint_ % endpoints.size()];
-}
-
-void StreamConnection::next_endpoint() {
+void StreamConnection::disconnect() {
   close();
   channel_.reset();
-  ++endpoint_;
   has_moved_ = true;
 }
 
@@ -44,27 +39,27 @@ void StreamConnection::stop_dialing() {
   is_searching_ = false;
 }
 
-raft::Result<void> StreamConnection::connect(const std::stop_token& stop) {
+bool StreamConnection::connect(Failover& failover, const std::stop_token& stop) {
   close();
-  if (std::exchange(is_searching_, false)) candidates_.clear();
-  if (is_connected()) return {};
-  // Servers that have responded before may be back soon, so a silent one must not delay the next round.
-  const auto if_silent = has_connected_ ? Dialer::IfSilent::kReturn : Dialer::IfSilent::kWait;
+  is_searching_ = false;
+  if (is_connected()) return true;
+  if (failover.candidates().empty()) return false;
+  const std::size_t expected = failover.candidates().front();
   auto dialed = std::exchange(replacement_, std::nullopt);
-  if (!dialed) dialed = dialer().next(candidates_, if_silent, {.stop = stop});
-  if (!dialed) {
-    candidates_ = endpoints_from(client_.settings(), endpoint_);
-    dialed = dialer().next(candidates_, Dialer::IfSilent::kWait, {.stop = stop});
-  }
-  if (!dialed) return raft::fail(raft::ErrorCode::kUnavailable, endpoint().text, "cancelled");
-  const std::size_t expected = endpoint_ % client_.settings().endpoints.size();
+  if (!dialed) dialed = dialer().next(failover, {.stop = stop});
+  if (!dialed) return false;
   endpoint_ = dialed->endpoint;
-  ASSIGN_OR_RETURN(channel_, std::move(dialed->channel));
-  has_connected_ = true;
+  std::erase(failover.candidates(), endpoint_);
+  if (!dialed->channel) {
+    failover.record(failure_to_connect(client_.settings(), endpoint_, dialed->channel.error()));
+    has_moved_ = true;
+    return false;
+  }
+  channel_ = std::move(*dialed->channel);
   probe_ = {};
   // Already now, because the login comes before the call.
   if (endpoint_ != expected) PreferredEndpoint::set(client_, endpoint_);
-  return {};
+  return true;
 }
 
 void StreamConnection::settle() {

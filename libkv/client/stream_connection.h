@@ -41,20 +41,16 @@ inline constexpr std::size_t kStreamQueueBytesMax = 64 << 20;
 class StreamConnection {
  public:
   /// `client` provides the settings and the token, and must outlive this object.
-  StreamConnection(Client& client, std::size_t first_endpoint) : client_(client), endpoint_(first_endpoint) {}
-  /// Uses a connection to `endpoint` that the caller has made, so connect() is not needed.
-  StreamConnection(Client& client, std::size_t endpoint, std::shared_ptr<rpc::Channel> channel)
-      : client_(client), endpoint_(endpoint), channel_(std::move(channel)) {}
-  KV_EXPORT ~StreamConnection();
+  explicit StreamConnection(Client& client) : client_(client) {}
+  ~StreamConnection();
 
-  /// The endpoint of the connection, or of the error of connect().
-  [[nodiscard]] const Endpoint& endpoint() const;
+  /// The index of the endpoint of the connection, or of the last one.
+  [[nodiscard]] std::size_t endpoint() const { return endpoint_; }
   [[nodiscard]] bool is_connected() const { return channel_ && channel_->connected(); }
-  /// Closes the connection. The next one is made to the next endpoint, and after the last one to the first.
-  void next_endpoint();
-  /// Connects to endpoint(), or to a later one that responds sooner (see Dialer), unless it is connected.
-  /// Returns the error of the first endpoint that fails; call next_endpoint() and this again for the others.
-  raft::Result<void> connect(const std::stop_token& stop);
+  /// Connects to the next candidate of `failover`, or to a later one that responds sooner (see Dialer),
+  /// unless it is connected. Returns false after it has recorded a failure there, or if the round is over.
+  bool connect(Failover& failover, const std::stop_token& stop);
+  void disconnect();
   /// Call this when the server has accepted the call. Ends the other attempts to connect, and makes the
   /// client prefer this endpoint if others have failed.
   void settle();
@@ -76,7 +72,7 @@ class StreamConnection {
   [[nodiscard]] std::function<void()> listener() const { return probe_.listener(); }
   /// Probes the server, and returns when to call this again. Returns nothing if the server is silent, another
   /// endpoint responds, and `can_resume` agrees, which gets a client for that endpoint. The caller then calls
-  /// next_endpoint(), and the next connect() uses it.
+  /// disconnect(), and the next connect() uses it.
   std::optional<SteadyTime> check_or_replace(const std::stop_token& stop,
                                              const std::function<bool(Client&)>& can_resume);
 
@@ -96,9 +92,8 @@ class StreamConnection {
 
   Client& client_;
   std::size_t endpoint_ = 0;
-  bool has_moved_ = false;  // since the last settle()
-  bool has_connected_ = false;
-  std::vector<std::size_t> candidates_;  // the endpoints that have not had their turn in this round
+  bool has_moved_ = false;               // since the last settle()
+  std::vector<std::size_t> candidates_;  // of the search, while the server is silent
   Probe probe_;
   SteadyTime probed_at_;
   SteadyTime next_search_;  // for another endpoint, while the server is silent

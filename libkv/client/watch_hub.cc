@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
-#include "libraft/base/descriptors.h"
+#include "libkv/client/unlocked.h"
+#include "libraft/base/format.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/base/waiting.h"
@@ -17,8 +17,6 @@ namespace {
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-constexpr milliseconds kWatchRetryPauseMin{25};
-constexpr milliseconds kWatchRetryPauseMax{1000};
 /// A stream that ends immediately after its creation is not opened again before this time has passed.
 constexpr milliseconds kReopenPause{100};
 /// Time limit for the creation of a watch if settings.timeout is 0.
@@ -34,14 +32,6 @@ milliseconds create_timeout(const Settings& settings) {
   return settings.timeout.count() == 0 ? kCreateTimeout : settings.timeout;
 }
 
-/// Runs `work` without the lock.
-template <class Work>
-void unlocked(std::unique_lock<std::mutex>& lock, const Work& work) {
-  lock.unlock();
-  work();
-  lock.lock();
-}
-
 /// Waits until `holds`, or `until` is over. Returns `holds()`.
 template <class Condition>
 bool await_change(std::unique_lock<std::mutex>& lock, HubWatch& watch, const Until& until,
@@ -53,6 +43,7 @@ bool await_change(std::unique_lock<std::mutex>& lock, HubWatch& watch, const Unt
 }  // namespace
 
 void WatchHub::stop() {
+  handlers_.stop();
   {
     const Guard lock(mutex_);
     is_stopped_ = true;
@@ -68,6 +59,12 @@ auto WatchHub::interrupter(HubWatch& watch, const Until& until) {
   });
 }
 
+void WatchHub::begin(HubWatch& watch, const Until& until) {
+  const auto on_stop = interrupter(watch, until);
+  Guard lock(mutex_);
+  if (auto created = open(lock, watch, until); !created) watch.error = std::move(created.error());
+}
+
 Result<bool> WatchHub::open(HubWatch& watch, const Until& until) {
   const auto on_stop = interrupter(watch, until);
   Guard lock(mutex_);
@@ -76,7 +73,9 @@ Result<bool> WatchHub::open(HubWatch& watch, const Until& until) {
 
 Result<bool> WatchHub::open(Guard& lock, HubWatch& watch, const Until& until) {
   if (watch.state == Watch::State::kOutside && !watch.error) {
-    if (until.stop.stop_requested()) return false;
+    if (until.stop.stop_requested() || is_stopped_) return false;
+    if (watch.options.revision < 0)
+      return fail(ErrorCode::kInvalidArgument, "the revision of a watch must not be negative");
     if (client_.settings().endpoints.empty())
       return fail(ErrorCode::kUnreachable, "no endpoint could be reached: there are none");
     if (!thread_.joinable()) {
@@ -86,40 +85,17 @@ Result<bool> WatchHub::open(Guard& lock, HubWatch& watch, const Until& until) {
     }
     table_.add(watch);
     const SteadyTime now = Clock::now();
+    watch.limit = time_limit(client_.settings(), now);
+    if (!watch.was_created) opening_.insert(&watch);
     not_before_ = std::min(not_before_, now + kReopenPause);
-    ask_at_ = std::min(ask_at_,
-                       now + std::min<milliseconds>(watch.options.progress_interval, std::chrono::hours(1)));
+    ask_at_ = std::min(
+        ask_at_, now + std::clamp<milliseconds>(watch.options.progress_interval, {}, std::chrono::hours(1)));
     wake_by(ask_at_);
     flush();
   }
-  if (watch.was_created) return true;
-  const SteadyTime began = Clock::now();
-  opening_.insert(&watch);
-  for (std::uint64_t seen = rounds_; !watch.was_created && !watch.error; seen = rounds_) {
-    const auto has_news = [&] { return watch.was_created || watch.error || rounds_ != seen; };
-    if (!await_change(lock, watch, until, has_news)) break;
-    if (!watch.was_created && !watch.error) watch.error = reason_to_give_up(watch, began);
-  }
-  opening_.erase(&watch);
+  await_change(lock, watch, until, [&] { return watch.was_created || watch.error; });
   if (watch.was_created || !watch.error) return watch.was_created;
-  table_.remove(watch);
-  flush();
   return std::unexpected(*std::exchange(watch.error, std::nullopt));
-}
-
-std::optional<Error> WatchHub::reason_to_give_up(const Watch& watch, SteadyTime began) const {
-  const Settings& settings = client_.settings();
-  const bool waits = watch.was_requested ||
-                     (settings.waits_for_servers && last_round_.tls_mismatches < settings.endpoints.size());
-  const bool has_time = (waits && settings.timeout.count() == 0) ||
-                        not_before_ < began + (waits ? settings.timeout : settings.dial_timeout);
-  if (has_time && !raft::is_final_shortage(last_round_.cause)) return std::nullopt;
-  std::string text;
-  for (const auto& [endpoint, error] : last_round_.errors)
-    text.append(text.empty() ? "" : "; ").append(endpoint).append(": ").append(error);
-  if (!watch.was_requested)
-    return Error{ErrorCode::kUnreachable, "no endpoint could be reached: " + text, last_round_.cause};
-  return Error{last_round_.code, "the watch failed: " + text, last_round_.cause};
 }
 
 Result<std::optional<Watch::Response>> WatchHub::next(HubWatch& watch, const Until& until) {
@@ -155,8 +131,15 @@ std::int64_t WatchHub::next_revision(const HubWatch& watch) {
   return watch.next_revision;
 }
 
+void WatchHub::subscribe(HubWatch& watch, std::shared_ptr<Delivery> delivery) {
+  const Guard lock(mutex_);
+  watch.delivery = std::move(delivery);
+  watch.delivery->schedule();
+}
+
 void WatchHub::remove(HubWatch& watch) {
   const Guard lock(mutex_);
+  opening_.erase(&watch);
   if (watch.state == Watch::State::kOutside) return;
   table_.remove(watch);
   flush();
@@ -188,7 +171,12 @@ std::vector<std::shared_ptr<std::condition_variable>> WatchHub::carry_out_effect
   }
   std::vector<std::shared_ptr<std::condition_variable>> woken;
   woken.reserve(effects.changed.size());
-  for (Watch* watch : effects.changed) woken.push_back(static_cast<HubWatch*>(watch)->changed);
+  for (Watch* const changed : effects.changed) {
+    auto* const watch = static_cast<HubWatch*>(changed);
+    if (watch->was_created || watch->error) opening_.erase(watch);
+    if (watch->delivery) watch->delivery->schedule();
+    woken.push_back(watch->changed);
+  }
   return woken;
 }
 
@@ -254,7 +242,9 @@ SteadyTime WatchHub::step(Guard& lock, const std::stop_token& stop) {
     } else if (call.end) {
       handle_end(lock, id);
     } else if (call.awaited_since && now >= *call.awaited_since + timeout && !table_.is_blocked()) {
-      leave(lock, ErrorCode::kTimeout, "the watch was not created within " + raft::format_duration(timeout));
+      leave(lock, failure_of_call(connection_->endpoint(),
+                                  {rpc::Code::kDeadlineExceeded,
+                                   "the watch was not created within " + raft::format_duration(timeout)}));
     } else {
       if (call.awaited_since && !table_.is_blocked()) next = std::min(next, *call.awaited_since + timeout);
       continue;
@@ -281,26 +271,31 @@ SteadyTime WatchHub::step(Guard& lock, const std::stop_token& stop) {
 
 void WatchHub::open_stream(Guard& lock, const std::stop_token& stop) {
   const Settings& settings = client_.settings();
-  raft::Result<void> connected;
+  bool is_connected = false;
   Result<std::string> token;
   unlocked(lock, [&] {
-    if (!connection_) connection_.emplace(client_, PreferredEndpoint::of(client_));
-    connected = connection_->connect(stop);
-    if (connected) token = client_.token({.stop = stop});
+    if (!connection_) {
+      connection_.emplace(client_);
+      failover_.emplace(settings, PreferredEndpoint::of(client_));
+    }
+    is_connected = connection_->connect(*failover_, stop);
+    if (is_connected) token = client_.token({.stop = stop});
   });
   if (stop.stop_requested()) return;
-  if (!connected) {
-    const raft::Error& error = connected.error();
-    if (error.code != raft::ErrorCode::kUnavailable)
-      table_.fail_waiting({ErrorCode::kNoPermission, error.text()});
-    outage_.cause = std::max(outage_.cause, error.cause);
-    if (error.cause == raft::Cause::kTlsMismatch) ++outage_.tls_mismatches;
-    return leave(lock, std::nullopt, describe_connect_error(settings, connection_->endpoint(), error));
+  if (!is_connected) {
+    // Streams that are left have lost their connection too.
+    table_.lose_streams("connection lost: " + failover_->summary());
+    if (const auto refusal = failover_->refusal()) table_.fail_waiting(*refusal);
+    end_round_if_over();
+    return flush();
   }
   if (!token) {
     table_.fail_waiting(token.error());
-    if (calls_.empty()) return leave(lock, token.error().code, token.error().text);
-    count_failure(token.error().text);  // the watches that have a stream need no token
+    FailedAttempt failure = failure_of_login(connection_->endpoint(), token.error());
+    if (calls_.empty()) return leave(lock, std::move(failure));
+    failure.error_class.retry = Retry::kLater;  // the watches that have a stream need no token, and stay here
+    failover_->record(std::move(failure));
+    end_round_if_over();
     return flush();
   }
   const StreamId id{++last_stream_};
@@ -318,14 +313,15 @@ void WatchHub::open_stream(Guard& lock, const std::stop_token& stop) {
                                        [this, id](rpc::Status status) { on_done(id, std::move(status)); }});
   });
   call.stream = std::move(stream);
-  table_.open_stream(id, {connection_->endpoint().text, *token, !settings.user.empty()});
+  table_.open_stream(id, {settings.endpoints[connection_->endpoint()].text, *token, !settings.user.empty()});
   flush();
 }
 
 void WatchHub::settle(Guard& lock, StreamId id) {
   Call& call = calls_.at(id);
   call.is_settled = true;
-  outage_ = {};
+  failover_.emplace(client_.settings(), connection_->endpoint() + 1);
+  tokens_refused_ = 0;
   settled_at_ = Clock::now();
   rpc::CallOptions options{.timeout = std::chrono::minutes(1)};
   if (!call.token.empty()) options.metadata.emplace_back("token", call.token);
@@ -343,48 +339,42 @@ void WatchHub::settle(Guard& lock, StreamId id) {
 void WatchHub::handle_end(Guard& lock, StreamId id) {
   const Call call = calls_.at(id);
   const rpc::Status& status = *call.end;
-  const ErrorClass error_class = classify(status, true, Idempotency::kIdempotent);
-  const bool replaces_token = !client_.settings().user.empty() &&
-                              outage_.tokens_refused < kTokensRefusedMax &&
+  FailedAttempt failure = failure_of_call(connection_->endpoint(), status);
+  const bool replaces_token = !client_.settings().user.empty() && tokens_refused_ < kTokensRefusedMax &&
                               is_refused_token(status.message, call.token);
   if (replaces_token) {
-    ++outage_.tokens_refused;
+    ++tokens_refused_;
     client_.forget_token(call.token);
   }
   // Some servers report an internal error if they were interrupted while they handled the call.
-  if (error_class.retry != Retry::kNever || status.ok() || status.code == rpc::Code::kInternal ||
-      status.message == "etcdserver: the store cannot be read" || replaces_token) {
-    return leave(lock, status.ok() || is_redirect(status) ? ErrorCode::kTemporary : error_class.code,
-                 status.ok() ? "the server ended the watch" : explain(status));
-  }
-  table_.fail_stream(id, {error_class.code, status.message});
+  if (replaces_token || status.code == rpc::Code::kInternal) failure.error_class.retry = Retry::kAnywhere;
+  if (failure.is_redirect) failure.error_class.code = ErrorCode::kTemporary;
+  if (failure.error_class.retry != Retry::kNever) return leave(lock, std::move(failure));
+  table_.fail_stream(id,
+                     {.code = failure.error_class.code, .text = status.message, .reason = failure.reason});
   flush();
 }
 
-void WatchHub::leave(Guard& lock, std::optional<ErrorCode> code, const std::string& reason) {
-  const bool has_worked = std::ranges::any_of(calls_, [](const auto& one) { return one.second.is_settled; });
-  outage_.code = code.value_or(outage_.code);
-  table_.lose_streams("connection to " + connection_->endpoint().text + " lost: " + reason);
-  if (has_worked) {
-    not_before_ = settled_at_ + kReopenPause;
-  } else {
-    count_failure(reason);
-  }
+void WatchHub::leave(Guard& lock, FailedAttempt failure) {
+  const std::string& endpoint = client_.settings().endpoints[failure.endpoint].text;
+  table_.lose_streams(raft::formatted("connection to {} lost: {}", endpoint, failure.message));
+  not_before_ = std::max(not_before_, settled_at_ + kReopenPause);
+  failover_->record(std::move(failure));
+  end_round_if_over();
   flush();
   close_unused_calls(lock);
-  unlocked(lock, [this] { connection_->next_endpoint(); });
+  unlocked(lock, [this] { connection_->disconnect(); });
 }
 
-void WatchHub::count_failure(const std::string& reason) {
-  outage_.errors[connection_->endpoint().text] = reason;
-  if (++outage_.attempts < client_.settings().endpoints.size()) return;
-  outage_.pause = std::clamp(2 * outage_.pause, kWatchRetryPauseMin, kWatchRetryPauseMax);
-  not_before_ = Clock::now() + outage_.pause;
-  last_round_ = outage_;
-  outage_.attempts = outage_.tls_mismatches = 0;
-  outage_.cause = raft::Cause::kOther;
-  ++rounds_;
-  for (HubWatch* watch : opening_) watch->changed->notify_all();
+void WatchHub::end_round_if_over() {
+  if (!failover_->candidates().empty()) return;
+  not_before_ = Clock::now() + failover_->end_round();
+  const Failover of_new_watches = failover_->since_last_round();
+  for (HubWatch* const watch : opening_) {
+    const Failover& attempts = watch->was_requested ? *failover_ : of_new_watches;
+    if (!watch->error && attempts.gives_up(watch->limit, not_before_))
+      table_.fail(*watch, attempts.error(watch->limit, "the watch was not created"));
+  }
 }
 
 SteadyTime WatchHub::check_server(Guard& lock, const std::stop_token& stop) {
@@ -407,7 +397,9 @@ SteadyTime WatchHub::check_server(Guard& lock, const std::stop_token& stop) {
   };
   std::optional<SteadyTime> next;
   unlocked(lock, [&] { next = connection_->check_or_replace(stop, can_resume); });
-  if (!next) leave(lock, ErrorCode::kTemporary, "the server has stopped responding");
+  if (!next)
+    leave(lock, failure_of_call(connection_->endpoint(),
+                                {rpc::Code::kUnavailable, "the server has stopped responding"}));
   return next.value_or(SteadyTime::min());
 }
 
@@ -425,7 +417,7 @@ void WatchHub::close_unused_calls(Guard& lock) {
 void WatchHub::disconnect(Guard& lock) {
   table_.lose_streams("the client is being destroyed");
   flush();
-  outage_ = {};
+  tokens_refused_ = 0;
   not_before_ = {};
   close_unused_calls(lock);
   unlocked(lock, [this] { connection_.reset(); });

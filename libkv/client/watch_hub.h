@@ -6,7 +6,7 @@
 // that, so watches that have a stream go on meanwhile.
 //
 // If a stream ends in a way that another endpoint may not, all watches move there. After each round through
-// the endpoints, the hub pauses, and the callers whose watches were never created decide whether to give up.
+// the endpoints (failover.h), the hub pauses. Only watches that were never created can give up then.
 #pragma once
 
 #include <condition_variable>
@@ -21,6 +21,8 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/client/delivery.h"
+#include "libkv/client/failover.h"
 #include "libkv/client/stream_connection.h"
 #include "libkv/client/watch_table.h"
 
@@ -30,6 +32,8 @@ struct HubWatch : Watch {
   using Watch::Watch;
   /// Shared with a thread that notifies it after it has released the mutex.
   const std::shared_ptr<std::condition_variable> changed = std::make_shared<std::condition_variable>();
+  std::shared_ptr<Delivery> delivery;  ///< if the watch has a handler
+  TimeLimit limit;                     ///< for its creation
 };
 
 /// Thread-safe. The functions for a watch are those of Watcher. It has no thread before the first watch, and
@@ -40,11 +44,16 @@ class WatchHub {
   /// Ends all uses of the client. Only remove() may follow.
   void stop();
 
+  /// Like open(), but an error is kept for the next call.
+  void begin(HubWatch& watch, const Until& until);
   Result<bool> open(HubWatch& watch, const Until& until);
   Result<std::optional<Watch::Response>> next(HubWatch& watch, const Until& until);
   void request_progress(HubWatch& watch);
   [[nodiscard]] std::int64_t next_revision(const HubWatch& watch);
+  void subscribe(HubWatch& watch, std::shared_ptr<Delivery> delivery);
   void remove(HubWatch& watch);
+  /// For the handlers that have no executor.
+  [[nodiscard]] TaskThread& handlers() { return handlers_; }
 
  private:
   using Guard = std::unique_lock<std::mutex>;
@@ -56,20 +65,8 @@ class WatchHub {
     std::optional<rpc::Status> end;
     bool is_settled = false;  // the hub's thread knows that the server has accepted a watch
   };
-  /// The attempts since a server has last accepted a watch.
-  struct Outage {
-    std::map<std::string, std::string> errors;  // the last one of each endpoint
-    ErrorCode code = ErrorCode::kUnreachable;   // of the last server that has responded
-    raft::Cause cause = raft::Cause::kOther;    // in this round
-    std::size_t attempts = 0;                   // in this round
-    std::size_t tls_mismatches = 0;             // among them
-    std::chrono::milliseconds pause{0};         // after the last round
-    int tokens_refused = 0;
-  };
 
   Result<bool> open(Guard& lock, HubWatch& watch, const Until& until);
-  /// Returns the error if a watch that has waited since `began` should not wait for another round.
-  [[nodiscard]] std::optional<Error> reason_to_give_up(const Watch& watch, SteadyTime began) const;
   /// Carries out the effects of the table, and wakes the threads that have something to do.
   void flush();
   /// The same for the event loop, but it leaves the requests to the hub's thread. It releases the lock before
@@ -95,8 +92,8 @@ class WatchHub {
   void settle(Guard& lock, StreamId id);
   void handle_end(Guard& lock, StreamId id);
   /// Gives up the connection, so that the next stream is opened at another endpoint.
-  void leave(Guard& lock, std::optional<ErrorCode> code, const std::string& reason);
-  void count_failure(const std::string& reason);
+  void leave(Guard& lock, FailedAttempt failure);
+  void end_round_if_over();
   SteadyTime check_server(Guard& lock, const std::stop_token& stop);
   void close_unused_calls(Guard& lock);
   void disconnect(Guard& lock);
@@ -104,14 +101,13 @@ class WatchHub {
   Client& client_;
   std::optional<StreamConnection> connection_;  // used by the hub's thread, which must not hold the mutex:
                                                 // it can wait for the event loop
-  std::mutex mutex_;                            // guards the members below
+  std::optional<Failover> failover_;  // used by the hub's thread, since a server has last accepted a watch
+  int tokens_refused_ = 0;            // in that time
+  std::mutex mutex_;                  // guards the members below
   WatchTable table_;
   std::map<StreamId, Call> calls_;
   std::vector<std::pair<StreamId, std::string>> unsent_;  // requests, until the next flush() or step()
   std::uint64_t last_stream_ = 0;
-  Outage outage_;
-  Outage last_round_;
-  std::uint64_t rounds_ = 0;               // that have failed
   SteadyTime not_before_;                  // earliest time at which to open the next stream
   SteadyTime settled_at_;                  // when a server last accepted the first watch of a stream
   SteadyTime used_at_;                     // when the last watch was removed
@@ -121,7 +117,8 @@ class WatchHub {
   bool is_stopped_ = false;
   std::condition_variable_any has_work_;
   std::condition_variable has_room_;
-  std::set<HubWatch*> opening_;  // their callers wait for the first confirmation
+  std::set<HubWatch*> opening_;  // those that wait for their first confirmation
+  TaskThread handlers_;
   std::jthread thread_;
 };
 

@@ -23,16 +23,6 @@ std::size_t key_bytes_of(const Watch& watch) {
   return watch.options.range.key.size() + watch.options.range.range_end.size();
 }
 
-/// Returns the error code for the reason with which a server cancelled a watch. The reason is usually the
-/// message of a status, and etcd's API has nothing else.
-ErrorCode code_of_cancel(const std::string& reason) {
-  if (reason.contains("permission denied") || reason.contains("auth") ||
-      reason.contains("user name is empty"))
-    return ErrorCode::kNoPermission;
-  if (reason.contains("compacted")) return ErrorCode::kCompacted;
-  return reason.contains("range is empty") ? ErrorCode::kInvalidArgument : ErrorCode::kInternal;
-}
-
 }  // namespace
 
 void WatchTable::add(Watch& watch) {
@@ -261,7 +251,9 @@ void WatchTable::confirm(StreamId id, const WatchResponse& response) {
   }
   const std::uint64_t cluster = response.header().cluster_id();
   if (watch.was_created && cluster != 0 && cluster != watch.cluster)
-    return fail(watch, {ErrorCode::kProtocol, kOtherCluster});
+    return fail(watch, {.code = ErrorCode::kProtocol,
+                        .text = "the endpoints belong to different clusters, so the watch cannot continue",
+                        .reason = Reason::kOtherCluster});
   if (is_refusal) return fail_canceled(watch, response);
   watch.cluster = cluster;
   watch.tokens_refused = 0;
@@ -299,7 +291,9 @@ void WatchTable::fail_canceled(Watch& watch, const WatchResponse& response) {
   const ErrorCode code = code_of_cancel(reason);
   // kvd also sets compact_revision if a watch has lost its permission (ETCD_API.md#how-a-watch-ends).
   if (response.compact_revision() == 0 || code == ErrorCode::kNoPermission)
-    return fail(watch, {code, "the server cancelled the watch: " + reason});
+    return fail(
+        watch,
+        {.code = code, .text = "the server cancelled the watch: " + reason, .reason = reason_of(reason)});
   fail(watch, {ErrorCode::kCompacted,
                "revision " + std::to_string(watch.resume) +
                    " has been compacted; the oldest available revision is " +

@@ -37,9 +37,6 @@ namespace kv::client {
 
 enum class StreamId : std::uint64_t {};
 
-/// Maximum number of refused tokens in a row that are replaced.
-inline constexpr int kTokensRefusedMax = 3;
-
 struct WatchTableLimits {
   /// For one stream. Both are well below those of kvd (ETCD_API.md#creating-a-watch).
   std::size_t watches = 20'000;
@@ -110,6 +107,8 @@ class KV_EXPORT WatchTable {
   /// `watch` must stay in place until it is outside again.
   void add(Watch& watch);
   void remove(Watch& watch);
+  /// Removes the watch. It reports `error` after its buffer.
+  void fail(Watch& watch, Error error);
   /// Removes the oldest response from the buffer.
   std::optional<Watch::Response> take(Watch& watch);
   void request_progress(Watch& watch);
@@ -171,7 +170,6 @@ class KV_EXPORT WatchTable {
   void place(Watch& watch, std::int64_t start);
   /// Takes the watch from its stream or from the queue, and leaves it paused.
   void withdraw(Watch& watch);
-  void fail(Watch& watch, Error error);
   /// Returns the watches of the stream, which are paused now.
   std::vector<Watch*> close(StreamId id);
   void close_unused();

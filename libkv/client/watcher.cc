@@ -3,17 +3,43 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/client/watch_hub.h"
+#include "libkv/client/background.h"
 
 namespace kv::client {
 
 using etcdserverpb::WatchResponse;
 
-Watcher::Watcher(Client& client, WatchOptions options)
-    : hub_(client.watches_), watch_(std::make_unique<HubWatch>(std::move(options))) {}
+Watcher::Watcher(Client& client, WatchOptions options, const Until& until)
+    : Watcher({Background::of(client), &Background::of(client)->watches}, std::move(options)) {
+  if (watch_->options.revision == 0) hub_->begin(*watch_, until);
+}
+
+Watcher::Watcher(std::shared_ptr<WatchHub> hub, WatchOptions options)
+    : hub_(std::move(hub)), watch_(std::make_unique<HubWatch>(std::move(options))) {}
 
 Watcher::~Watcher() {
+  if (delivery_) delivery_->cancel();
   hub_->remove(*watch_);
+}
+
+Result<void> Watcher::subscribe(Handler handler, const Executor& executor) {
+  if (delivery_) return fail(ErrorCode::kInvalidArgument, "the watch has a handler already");
+  if (!handler) return fail(ErrorCode::kInvalidArgument, "the handler of the watch is empty");
+  TaskThread& thread = hub_->handlers();
+  if (Delivery::is_default(executor)) RETURN_IF_ERROR(thread.start());
+  // The handler may destroy this object, so nothing follows its call.
+  auto step = [this, handler = std::move(handler), has_failed = false] mutable {
+    if (has_failed) return Delivery::Next::kEnd;
+    auto response = next({SteadyTime::min()});
+    if (response && !*response) return Delivery::Next::kWait;
+    has_failed = !response;
+    handler(response ? Result<WatchResponse>(std::move(**response)) : std::unexpected(response.error()));
+    return Delivery::Next::kAgain;
+  };
+  const auto post = [&thread](std::function<void()> task) { thread.post(std::move(task)); };
+  delivery_ = std::make_shared<Delivery>(executor, post, std::move(step));
+  hub_->subscribe(*watch_, delivery_);
+  return {};
 }
 
 Result<bool> Watcher::open(const Until& until) {

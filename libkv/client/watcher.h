@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -11,17 +12,20 @@
 #include <vector>
 
 #include "libkv/client/client.h"
+#include "libkv/client/executor.h"
 
 namespace kv::client {
 
+class Delivery;
+class WatchHub;
 struct HubWatch;
 
 struct WatchOptions {
   KeyRange range;
-  std::int64_t revision = 0;  ///< the first revision to watch; 0: the next one
+  std::int64_t revision = 0;  ///< the first revision to watch; 0: the first after its construction
   bool prev_kv = false;
   bool progress = false;  ///< also return progress notifications
-  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters;
+  std::vector<etcdserverpb::WatchCreateRequest::FilterType> filters = {};
   std::ostream* notices = nullptr;  ///< receives a line when the connection is lost, and when it is back
   /// How often a watch without events asks kvd for its revision, so that it can continue after a compaction.
   /// etcd is not asked, because older versions answer ahead of their events. It reports every 10 minutes.
@@ -44,8 +48,24 @@ struct WatchOptions {
 /// kCompacted after the buffered events.
 class KV_EXPORT Watcher {
  public:
-  Watcher(Client& client, WatchOptions options);
+  /// Receives each response, and in the end the error, as next() would return them.
+  using Handler = std::function<void(Result<etcdserverpb::WatchResponse>)>;
+
+  /// Without WatchOptions::revision, this waits until the server has created the watch, so that it receives
+  /// every later change. If that fails, open() or next() returns the error. If `until` ends the wait, the
+  /// watch is only certain to receive the changes after open() has returned true.
+  Watcher(Client& client, WatchOptions options, const Until& until = {});
+  /// For the client itself.
+  Watcher(std::shared_ptr<WatchHub> hub, WatchOptions options);
+  /// Waits until the handler has returned, unless it is the caller.
   ~Watcher();
+
+  /// Passes the responses to `handler`, one at a time, so that no thread has to wait in next(), which must
+  /// not be called afterwards. Responses stay in the buffer until the handler is ready for them. Without an
+  /// executor, the handlers of all watches of the client take turns on one more thread. A handler may use the
+  /// client and destroy its watcher, but must not destroy the client. Fails if the watch has a handler
+  /// already.
+  Result<void> subscribe(Handler handler, const Executor& executor = {});
 
   /// Returns the next response with events or, if WatchOptions::progress is set, the next progress
   /// notification. Returns nothing if `until` ends the wait; the watch goes on. Fails with kCompacted if the
@@ -68,13 +88,14 @@ class KV_EXPORT Watcher {
   /// a response without events, once the watch has caught up. Thread-safe.
   void request_progress();
 
-  /// Creates the watch, so that all changes from now on are received. Returns false if `until` ends the wait.
+  /// Waits until the server has created the watch. Returns false if `until` ends the wait.
   Result<bool> open(const Until& until = {});
 
  private:
   const std::shared_ptr<WatchHub> hub_;  // shared with the client
   const std::unique_ptr<HubWatch> watch_;
   std::optional<etcdserverpb::WatchResponse> cancellation_;
+  std::shared_ptr<Delivery> delivery_;
 };
 
 }  // namespace kv::client

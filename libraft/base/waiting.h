@@ -12,7 +12,7 @@ namespace raft {
 /// Returns a deadline for a condition variable. With glibc before 2.30, libstdc++ converts it to the system
 /// clock, so that time_point::max() overflows, and the wait returns at once.
 constexpr std::chrono::steady_clock::time_point waitable(std::chrono::steady_clock::time_point deadline) {
-  return std::min(deadline, std::chrono::steady_clock::time_point(std::chrono::years(100)));
+  return std::clamp(deadline, {}, std::chrono::steady_clock::time_point(std::chrono::years(100)));
 }
 
 /// Like std::latch, whose last read happens inside libstdc++ 16, where ThreadSanitizer cannot see it.

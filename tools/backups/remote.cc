@@ -114,7 +114,7 @@ Outcome<Recipients> Recipients::read(const std::string& list) {
   }
   // age would repeat it in its error message.
   if (text.contains("AGE-SECRET-KEY-") || text.contains("PRIVATE KEY-----"))
-    return refuse(kExitConfig, "--encrypt-to: is a private key; specify the public one");
+    return refuse_recipients(": is a private key; specify the public one");
   std::set<std::string> keys;
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
@@ -122,15 +122,14 @@ Outcome<Recipients> Recipients::read(const std::string& list) {
     line.erase(0, line.find_first_not_of(" \t"));
     if (line.empty() || line.starts_with('#')) continue;
     if (is_ssh_key(line) && (line.contains(" age1") || line.find(" AAAA") != line.rfind(" AAAA")))
-      return refuse(kExitConfig,
-                    "--encrypt-to: has a key in the comment of an SSH key; separate keys by commas or lines");
+      return refuse_recipients(": has a key in the comment of an SSH key; separate keys by commas or lines");
     // age would leave it out with a warning, so its owner could not read the backups.
     if (line.starts_with("ecdsa-") || line.starts_with("sk-"))
-      return refuse(kExitConfig, "--encrypt-to: age cannot use a key of the type " +
-                                     line.substr(0, line.find(' ')) + "; remove it");
+      return refuse_recipients(": age cannot use a key of the type " + line.substr(0, line.find(' ')) +
+                               "; remove it");
     keys.insert(line);
   }
-  if (keys.empty() && !list.empty()) return refuse(kExitConfig, "--encrypt-to: contains no key");
+  if (keys.empty() && !list.empty()) return refuse_recipients(": contains no key");
   Recipients recipients;
   for (const std::string& key : keys) recipients.keys_ += key + "\n";
   return recipients;
@@ -153,7 +152,7 @@ Outcome<void> Recipients::try_keys() const {
   if (!encrypts()) return {};
   TRY_ASSIGN(const FinishedProgram done, encrypt_nothing("--recipients-file=/dev/stdin", keys_));
   if (done.exit_code == 0) return {};
-  return refuse(kExitConfig, "--encrypt-to: " + done.error);
+  return refuse_recipients(": " + done.error);
 }
 
 Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to) {

@@ -82,4 +82,10 @@ class Remote {
   std::uint64_t writer_;  // on SFTP, the uploads of two members to one name would be mixed
 };
 
+/// Returns an error whose text is --encrypt-to and `rest`.
+inline std::unexpected<Failure> refuse_recipients(const std::string& rest) {
+  constexpr std::string_view kOption = "--encrypt-to";
+  return refuse(Failure{.exit = kExitConfig, .text = std::string(kOption) + rest, .option = kOption});
+}
+
 }  // namespace tools

@@ -350,9 +350,7 @@ std::string_view how_to_log_in(const CommandSpec& command, const ParsedOptions& 
 /// Adds to the server's "permission denied" who has asked, and for which key. login_advice() tells of a user
 /// who comes from a certificate.
 void name_denied_request(const CommandSpec& command, const Context& context, Failure& failure) {
-  constexpr std::string_view kDenied = "etcdserver: permission denied";
-  const std::size_t at = failure.text.find(kDenied);
-  if (at == std::string::npos || context.io.follows_etcd) return;
+  if (failure.reason != Reason::kPermissionDenied || context.io.follows_etcd) return;
   const ParsedOptions& parsed = context.options;
   std::vector<std::string> facts;
   if (!context.settings.user.empty() && !may_concern_other_user(command, parsed, failure))
@@ -375,15 +373,7 @@ void name_denied_request(const CommandSpec& command, const Context& context, Fai
   for (const char* const name : {"failed", "from-prefix"}) {
     if (parsed.exists(name) && parsed.is_set(name)) facts.push_back("or prefix " + quote(parsed.text(name)));
   }
-  if (!facts.empty()) failure.text.insert(at + kDenied.size(), " (" + raft::joined(facts, ", ") + ")");
-}
-
-/// Whether nothing has accepted a connection at `endpoint`. Otherwise its address is probably right.
-bool finds_no_server(const Failure& failure, const Endpoint& endpoint) {
-  const std::string start = endpoint.text + ": could not connect: ";
-  return std::ranges::any_of(
-      std::array{"Connection refused", "Connection timed out", "Network is unreachable"},
-      [&](const char* reason) { return failure.text.contains(start + reason); });
+  if (!facts.empty()) failure.text += " (" + raft::joined(facts, ", ") + ")";
 }
 
 /// For Context::cluster_options.
@@ -494,7 +484,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (!to_run.empty()) TRY(export_context(parsed));
   if (settings.expected_cluster != 0 && !command.spec.offline) {
     if (auto confirmed = confirm_endpoints(settings); !confirmed) {
-      confirmed.error().text += login_advice(settings, confirmed.error().text);
+      confirmed.error().text += login_advice(settings, confirmed.error().reason);
       return refuse(confirmed.error());
     }
   }
@@ -508,15 +498,15 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome) name_denied_request(command.spec, context, outcome.error());
   if (!outcome && !may_concern_other_user(command.spec, parsed, outcome.error()))
-    outcome.error().text += login_advice(settings, outcome.error().text);
+    outcome.error().text += login_advice(settings, outcome.error().reason);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
     outcome.error().text += parsed.unused;
-  if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
+  if (!outcome && outcome.error().reason == Reason::kLoginNeeded) {
     outcome.error().text +=
         "; authentication is enabled: " + std::string(how_to_log_in(command.spec, parsed));
   }
   if (!outcome && outcome.error().exit == kExitUnavailable && !discovers && !parsed.is_set("endpoints") &&
-      finds_no_server(outcome.error(), settings.endpoints.front())) {
+      outcome.error().reason == Reason::kNoServer) {
     outcome.error().text += "; use --endpoints or KVCTL_ENDPOINTS to specify the addresses of the servers";
     if (!context_names(environment).empty())
       outcome.error().text += ", or choose a context with --context; " + describe_contexts(environment);

@@ -110,12 +110,11 @@ Outcome<Settings> in_context(Settings settings, const std::string& name, const A
   return settings;
 }
 
-std::string login_advice(const Settings& settings, std::string_view error) {
-  const bool is_refused =
-      error.contains("etcdserver: permission denied") || error.contains(": authentication failed") ||
-      error.contains("etcdserver: user name not found") || error.contains("etcdserver: invalid auth token");
+std::string login_advice(const Settings& settings, Reason reason) {
+  const bool is_refused = reason == Reason::kPermissionDenied || reason == Reason::kLoginFailed ||
+                          reason == Reason::kUserNotFound || reason == Reason::kTokenRefused;
   if (!is_refused || settings.follows_etcd) return "";
-  if (error.contains(": authentication failed") && (settings.user + settings.password).contains('\r'))
+  if (reason == Reason::kLoginFailed && (settings.user + settings.password).contains('\r'))
     return "; the user name or the password has a carriage return (CR), as from a file of Windows";
   if (!settings.user.empty() || !settings.token.empty())
     return settings.user_origin.starts_with("--") ? "" : "; the user comes from " + settings.user_origin;

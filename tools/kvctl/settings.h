@@ -46,6 +46,6 @@ Outcome<ClientOptions> parse_with_saved_settings(std::span<const OptionSpec> own
 Outcome<Settings> in_context(Settings settings, const std::string& name, const AskSecret& ask_secret);
 
 /// If `error` is about the user of `settings`, returns a text to append that says where its name comes from.
-std::string login_advice(const Settings& settings, std::string_view error);
+std::string login_advice(const Settings& settings, Reason reason);
 
 }  // namespace tools::kvctl

@@ -4,6 +4,6 @@ kvd_test(client_test
   LINKS kvctl_lib PkgConfig::NGHTTP2
   LABELS unit threads)
 kvd_test(client_sharing_test
-  SOURCES sharing_test.cc watch_table_test.cc
+  SOURCES failover_rules_test.cc lease_table_test.cc sharing_test.cc watch_table_test.cc
   LINKS kv_member test_support
   LABELS unit)

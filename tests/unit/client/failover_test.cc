@@ -9,13 +9,17 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <future>
 #include <limits>
+#include <set>
 
-#include "libkv/client/lease_renewer.h"
+#include "libkv/client/lease.h"
+#include "libkv/client/lease_hub.h"
 #include "libkv/client/snapshot.h"
 #include "libkv/client/watcher.h"
 #include "libkv/rpc/server.h"
+#include "libraft/base/waiting.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/client/fake_watch_server.h"
 
@@ -77,10 +81,15 @@ class FakeMember {
       server_->add_unary(std::string(path),
                          [this](const rpc::CallPtr& call, std::string_view) { answer(call); });
     }
-    server_->add_stream(std::string(etcdserverpb::Lease::LeaseKeepAlive), [this](const rpc::CallPtr& call) {
-      answer(call);
-      return std::make_unique<IgnoredRequests>();
-    });
+    server_->add_stream(std::string(etcdserverpb::Lease::LeaseKeepAlive),
+                        [this](const rpc::CallPtr& call) { return std::make_unique<Renewer>(*this, call); });
+    server_->add_unary(std::string(etcdserverpb::Lease::LeaseGrant),
+                       [this](const rpc::CallPtr& call, std::string_view) {
+                         etcdserverpb::LeaseGrantResponse response;
+                         response.set_id(++last_lease_);
+                         response.set_ttl(kTtl.count());
+                         call->reply(response.SerializeAsString());
+                       });
     port_ = server_->listen("127.0.0.1", 0, std::nullopt).value();
     if (starts) start();
   }
@@ -88,21 +97,44 @@ class FakeMember {
   [[nodiscard]] std::string endpoint() const { return "127.0.0.1:" + std::to_string(port_); }
   [[nodiscard]] int calls() const { return calls_; }
 
+  static constexpr std::chrono::seconds kTtl{1};
+  std::atomic<bool> hangs = false;  // these two concern only renewals
+  std::atomic<bool> denies = false;
+
  private:
-  struct IgnoredRequests final : rpc::StreamHandler {
-    void on_message(std::string_view /*message*/) override {}
+  struct Renewer final : rpc::StreamHandler {
+    Renewer(FakeMember& owner, rpc::CallPtr stream) : member(owner), call(std::move(stream)) {}
+    void on_message(std::string_view message) override {
+      etcdserverpb::LeaseKeepAliveRequest request;
+      ASSERT_TRUE(request.ParseFromString(std::string(message)));
+      etcdserverpb::LeaseKeepAliveResponse response;
+      response.set_id(request.id());
+      response.set_ttl(kTtl.count());
+      EXPECT_TRUE(renewed.insert(request.id()).second)
+          << "the gRPC proxy of etcd would hold this request back";
+      if (member.denies) return call->finish({rpc::Code::kPermissionDenied, "etcdserver: permission denied"});
+      if (!member.redirects(call) && !member.hangs) call->send(response.SerializeAsString());
+    }
     void on_half_close() override {}
     void on_done() override {}
+
+    FakeMember& member;
+    rpc::CallPtr call;
+    std::set<std::int64_t> renewed;
   };
 
+  bool redirects(const rpc::CallPtr& call) {
+    if (calls_++ >= redirects_ || rpc::find(call->metadata(), "kvd-retries") != "true") return false;
+    call->finish({rpc::Code::kUnavailable, "there is no connection available"});
+    return true;
+  }
   void answer(const rpc::CallPtr& call) {
-    if (calls_++ < redirects_ && rpc::find(call->metadata(), "kvd-retries") == "true")
-      return call->finish({rpc::Code::kUnavailable, "there is no connection available"});
-    call->reply({});
+    if (!redirects(call)) call->reply({});
   }
 
   const int redirects_;
   std::atomic<int> calls_ = 0;
+  std::int64_t last_lease_ = 0;
   std::uint16_t port_ = 0;
   std::unique_ptr<rpc::Server> server_ = rpc::Server::create({.io_threads = 1}, {}, {});
 };
@@ -132,7 +164,7 @@ TEST(Failover, StreamsDoNotWaitForASilentEndpoint) {
   const SilentEndpoint silent;
   const FakeMember member;
   Client renewing(settings_with(silent, member));
-  EXPECT_TRUE(LeaseRenewer(renewing).renew(1, std::chrono::hours(1), within_limit()));
+  EXPECT_TRUE(renew_lease(renewing, 1, std::chrono::hours(1)));
   Client saving(settings_with(silent, member));
   EXPECT_TRUE(SnapshotDownload(saving).next(within_limit()));
   const tools::kvctl::FakeWatchServer server({{{tools::kvctl::created_at(1)}, {}}});
@@ -157,7 +189,7 @@ TEST(Failover, ASilentEndpointDoesNotDelayTheRetriesAtAnother) {
   EXPECT_EQ(for_writes.calls(), 4);
   const FakeMember for_renewals(3);
   Client client(settings_with(silent, for_renewals));
-  EXPECT_TRUE(LeaseRenewer(client).renew(1, std::chrono::hours(1), within_limit()));
+  EXPECT_TRUE(renew_lease(client, 1, std::chrono::hours(1)));
   EXPECT_EQ(for_renewals.calls(), 4);
 }
 
@@ -179,7 +211,7 @@ TEST(Failover, OnlyOneOfSeveralHealthyEndpointsIsContacted) {
     const SilentEndpoint other;
     Client client(settings_with(member, other));
     ASSERT_TRUE(client.put("k", "v"));
-    ASSERT_TRUE(LeaseRenewer(client).renew(1, std::chrono::hours(1), {}));
+    ASSERT_TRUE(renew_lease(client, 1, std::chrono::hours(1)));
     was_contacted = other.is_contacted();
   }
   EXPECT_FALSE(was_contacted);
@@ -190,9 +222,64 @@ TEST(Failover, ARenewalThatIsAlwaysRedirectedTimesOut) {
   const FakeMember second(kAlways);
   Client client(settings_with(first, second));
   const SteadyTime began = SteadyTime::clock::now();
-  const auto renewed = LeaseRenewer(client).renew(1, milliseconds(500), {});
+  const auto renewed = renew_lease(client, 1, milliseconds(500));
   EXPECT_GE(SteadyTime::clock::now() - began, milliseconds(500));
   EXPECT_TRUE(renewed.error().is_temporary()) << renewed.error().text;
+}
+
+TEST(Failover, AllLeasesLeaveAMemberWhoseRenewalsHang) {
+  FakeMember first;
+  const FakeMember second;
+  first.hangs = true;
+  Client client(settings_with(first, second));
+  std::deque<Lease> leases;
+  while (leases.size() < 20) {
+    leases.emplace_back(client).tolerate_outages();
+    ASSERT_TRUE(leases.back().grant(FakeMember::kTtl));
+  }
+  const auto after_the_grants = raft::BootClock::now() + FakeMember::kTtl;
+  const Until limit = within_limit();
+  for (const Lease& lease : leases) {
+    while (lease.valid_until() <= after_the_grants && !limit.is_over()) pause_for(milliseconds(2), limit);
+    EXPECT_GT(lease.valid_until(), after_the_grants);
+  }
+  EXPECT_GE(second.calls(), 20);
+}
+
+TEST(Failover, RenewalsLeaveAMemberThatDeniesThemAndDoNotRepeatOnAStream) {
+  FakeMember first;
+  const FakeMember second;
+  first.denies = true;
+  Client client(settings_with(first, second));
+  const Until limit = within_limit();
+  // If this process stalls after the refusal, the lease is rightly lost.
+  while (second.calls() < 3 && !limit.is_over()) {
+    Lease lease(client);
+    ASSERT_TRUE(lease.grant(FakeMember::kTtl));
+    while (second.calls() < 3 && !limit.is_over() && !lease.lost().stop_requested())
+      pause_for(milliseconds(2), limit);
+  }
+  EXPECT_GE(second.calls(), 3);
+}
+
+TEST(Failover, ACallbackThatBlocksDoesNotDelayTheLossOfOtherLeases) {
+  FakeMember member;
+  member.hangs = true;
+  Client client(settings_with(member));
+  constexpr int kLeases = 100;
+  raft::Latch all_lost(kLeases + 1);
+  std::deque<Lease> leases;
+  while (leases.size() < kLeases) {
+    ASSERT_TRUE(leases.emplace_back(client).on_lost([&all_lost] {
+      all_lost.count_down();
+      all_lost.wait();
+    }));
+    ASSERT_TRUE(leases.back().grant(FakeMember::kTtl));
+  }
+  all_lost.count_down();
+  all_lost.wait();
+  for (const Lease& lease : leases)
+    EXPECT_TRUE(lease.loss_reason().starts_with("the lease could not be renewed in time"));
 }
 
 TEST(Failover, CallsGoOnAfterTheLastStreamIdOfAConnection) {

@@ -2,14 +2,21 @@
 // an empty one, and set KVD_TEST_ENDPOINT.
 #include <gtest/gtest.h>
 
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
+#include <fstream>
 #include <map>
+#include <stdexcept>
 #include <thread>
 
 #include "libkv/client/lock.h"
 #include "libkv/client/pages.h"
+#include "libkv/client/snapshot.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libkv/member/embed.h"
@@ -44,6 +51,17 @@ std::int64_t next_event(Watcher& watcher) {
   return (*response)->events().empty() ? 0 : (*response)->events(0).kv().mod_revision();
 }
 
+/// Returns the revisions of the next `count` events, or of those before an error.
+std::vector<std::int64_t> next_events(Watcher& watcher, std::size_t count) {
+  std::vector<std::int64_t> revisions;
+  while (revisions.size() < count) {
+    const auto response = watcher.next(in_time());
+    if (!response || !*response) break;
+    for (const auto& event : (*response)->events()) revisions.push_back(event.kv().mod_revision());
+  }
+  return revisions;
+}
+
 class Sharing : public ::testing::Test {
  protected:
   std::unique_ptr<Client> start() {
@@ -62,6 +80,12 @@ class Sharing : public ::testing::Test {
     return client_->put(key, std::string(bytes, 'v')).value();
   }
   std::size_t count(const std::string& prefix) { return client_->list(prefix_range(prefix)).value().size(); }
+
+  void compact(std::int64_t revision) {
+    etcdserverpb::CompactionRequest compaction;
+    compaction.set_revision(revision);
+    ASSERT_TRUE(client_->call(compaction));
+  }
 
   void add_user(const std::string& name) {
     etcdserverpb::AuthUserAddRequest user;
@@ -106,14 +130,58 @@ TEST_F(Sharing, TenThousandWatchesNeedNoMoreThreadsOrConnectionsThanOne) {
   const auto threads = entries_of("/proc/self/task");
   const auto descriptors = entries_of("/proc/self/fd");
   while (watchers.size() < 10'000)
-    ASSERT_TRUE(
-        watchers.emplace_back(*client_, WatchOptions{.range = {"k"}}).open({SteadyTime::clock::now()}));
+    watchers.emplace_back(*client_, WatchOptions{.range = {"k"}}, Until{SteadyTime::clock::now()});
   for (Watcher& watcher : watchers) ASSERT_TRUE(watcher.open().value());
   constexpr int kOfTheMember = 20;  // it starts threads and opens files as it needs them
   EXPECT_LE(entries_of("/proc/self/task"), threads + kOfTheMember);
   EXPECT_LE(entries_of("/proc/self/fd"), descriptors + kOfTheMember);
   const std::int64_t revision = put("k");
   for (Watcher& watcher : watchers) ASSERT_EQ(next_event(watcher), revision);
+}
+
+/// The threads of a client have names that begin with "kv-". So have some of the member.
+std::ptrdiff_t threads_of_clients() {
+  return std::ranges::count_if(std::filesystem::directory_iterator("/proc/self/task"), [](const auto& task) {
+    std::string name;
+    std::ifstream(task.path() / "comm") >> name;
+    return name.starts_with("kv-");
+  });
+}
+
+TEST_F(Sharing, TenThousandLeasesAndWatchesWithHandlersNeedFewerThanTenThreads) {
+  constexpr std::size_t kCount = 10'000;
+  put("k");
+  const auto of_member = threads_of_clients() - 1;  // without the event loop of the calls
+  const auto descriptors = entries_of("/proc/self/fd");
+  std::atomic<std::size_t> events = 0;
+  std::atomic<std::size_t> losses = 0;
+  std::deque<Watcher> watchers;
+  std::deque<Lease> leases;
+  while (leases.size() < kCount) {
+    ASSERT_TRUE(leases.emplace_back(*client_).on_lost([&losses] { ++losses; }));
+    watchers.emplace_back(*client_, WatchOptions{.range = {"k"}});
+    ASSERT_TRUE(watchers.back().subscribe([&events](const auto& response) { events += response ? 1 : 0; }));
+  }
+  const auto in_parallel = [&leases](const auto& action) {
+    constexpr std::size_t kThreads = 50;
+    std::vector<std::jthread> threads;
+    for (std::size_t first = 0; first < kThreads; ++first) {
+      threads.emplace_back([&, first] {
+        for (std::size_t i = first; i < kCount; i += kThreads) EXPECT_TRUE(action(leases[i]));
+      });
+    }
+  };
+  constexpr std::chrono::seconds kTtl{24};
+  in_parallel([&](Lease& lease) { return lease.grant(kTtl); });
+  const auto after_the_grants = raft::BootClock::now() + kTtl;
+  put("k");
+  for (const Lease& lease : leases)
+    ASSERT_TRUE(eventually([&] { return lease.valid_until() > after_the_grants; }));
+  EXPECT_TRUE(eventually([&] { return events == kCount; }));
+  EXPECT_EQ(losses, 0U);
+  EXPECT_LT(threads_of_clients() - of_member + 1, 10);  // with the main thread
+  EXPECT_LE(entries_of("/proc/self/fd"), descriptors + 30);
+  in_parallel([](Lease& lease) { return lease.revoke(); });
 }
 
 TEST_F(Sharing, AWatchThatIsNotReadHoldsUpNothingAndLosesNothing) {
@@ -135,12 +203,7 @@ TEST_F(Sharing, AWatchThatIsNotReadHoldsUpNothingAndLosesNothing) {
   fast.request_progress();
   EXPECT_EQ(next_event(fast), 0);
 
-  std::vector<std::int64_t> seen;
-  while (seen.size() < written.size()) {
-    const auto response = slow.next(in_time()).value().value();
-    for (const auto& event : response.events()) seen.push_back(event.kv().mod_revision());
-  }
-  EXPECT_EQ(seen, written);
+  EXPECT_EQ(next_events(slow, written.size()), written);
 }
 
 TEST_F(Sharing, ACompactionEndsAPausedWatchAfterItsBuffer) {
@@ -152,9 +215,7 @@ TEST_F(Sharing, ACompactionEndsAPausedWatchAfterItsBuffer) {
     written.push_back(put("k"));
     ASSERT_EQ(next_event(fast), written.back());
   }
-  etcdserverpb::CompactionRequest compaction;
-  compaction.set_revision(written.back());
-  ASSERT_TRUE(client_->call(compaction));
+  compact(written.back());
   EXPECT_EQ(next_event(slow), written.front());
   EXPECT_EQ(slow.next(in_time()).error().code, ErrorCode::kCompacted);
   EXPECT_EQ(slow.next_revision(), written.front() + 1);
@@ -250,7 +311,8 @@ TEST_F(Sharing, AWatchThatLosesItsPermissionEndsAlone) {
 TEST_F(Sharing, AWatcherCanBeDestroyedAtAnyStageAndAfterItsClient) {
   Watcher kept(*client_, {.range = {"k"}});
   for (int i = 0; i < 20; ++i)
-    ASSERT_TRUE(Watcher(*client_, {.range = {"k"}}).open({SteadyTime::clock::now()}));
+    ASSERT_TRUE(
+        Watcher(*client_, {.range = {"k"}}, {SteadyTime::clock::now()}).open({SteadyTime::clock::now()}));
   auto other = std::make_unique<Client>(client_->settings());
   Watcher full(*other, {.range = {"k"}, .buffer_bytes = 1});
   ASSERT_TRUE(kept.open().value() && full.open().value());
@@ -353,7 +415,161 @@ TEST_F(Sharing, ALockNoticesThatItsLeaseWasRevoked) {
 
 TEST_F(Sharing, ALeaseThatWasNotGrantedGetsNoKey) {
   EXPECT_EQ(client_->put_with_lease("k", "", Lease(*client_).id()).error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(Txn().then(put_op("k", "", Lease(*client_).id())).commit(*client_).error().reason,
+            Reason::kLeaseNotFound);
   EXPECT_EQ(count("k"), 0U);
+}
+
+TEST_F(Sharing, AWatcherReceivesEveryChangeAfterItsConstruction) {
+  Client other(client_->settings());
+  for (int i = 0; i < 20; ++i) {
+    Watcher watcher(other, {.range = {"k"}});
+    const std::int64_t revision = put("k");
+    EXPECT_EQ(next_event(watcher), revision);
+  }
+}
+
+TEST_F(Sharing, AWatcherThatCouldNotBeCreatedSaysSoEvenIfItCouldBeNow) {
+  enable_authentication();
+  const auto reader = log_in("reader");
+  Watcher watcher(*reader, {.range = {"c"}});
+  etcdserverpb::AuthRoleGrantPermissionRequest grant;
+  grant.set_name("reader");
+  grant.mutable_perm()->set_key("c");
+  ASSERT_TRUE(client_->call(grant));
+  EXPECT_EQ(watcher.next(in_time()).error().reason, Reason::kPermissionDenied);
+}
+
+TEST_F(Sharing, ALockDoesNotMakeASlowWatcherMissItsEvents) {
+  Watcher slow(*client_, {.range = {"k"}, .buffer_bytes = 1});
+  Lock holder(*client_, {.name = "l", .ttl = kWaitLimit});
+  Lock waiter(*client_, {.name = "l", .ttl = kWaitLimit});
+  ASSERT_TRUE(holder.acquire(in_time()));
+  EXPECT_EQ(waiter.acquire({SteadyTime::clock::now() + std::chrono::milliseconds(100)}).error().code,
+            ErrorCode::kConflict);
+  Client other(client_->settings());
+  Watcher fast(other, {.range = {"k"}});
+  std::vector<std::int64_t> written;
+  while (written.size() < 4) {
+    written.push_back(put("k"));
+    ASSERT_EQ(next_event(fast), written.back());
+  }
+  compact(written.back());
+  EXPECT_EQ(next_events(slow, written.size()), written);
+}
+
+TEST_F(Sharing, ALeaseThatIsRefusedDoesNotCostTheOthers) {
+  enable_authentication();
+  const auto reader = log_in("reader");
+  std::deque<Lease> leases;
+  while (leases.size() < 5) {
+    leases.emplace_back(*reader).tolerate_outages();
+    ASSERT_TRUE(leases.back().grant(std::chrono::seconds(4)));
+  }
+  ASSERT_TRUE(client_->put_with_lease("secret", "", leases[1].id()));
+  ASSERT_TRUE(eventually([&] { return leases[1].lost().stop_requested(); }));
+  EXPECT_TRUE(leases[1].loss_reason().ends_with("permission denied")) << leases[1].loss_reason();
+  for (const std::size_t i : {0U, 2U, 3U, 4U}) {
+    EXPECT_TRUE(eventually(
+        [&] { return leases[i].valid_until() > leases[1].valid_until() + std::chrono::seconds(1); }));
+  }
+}
+
+TEST_F(Sharing, HandlersRunOnTheExecutorOfTheProgramAndKeepItRunning) {
+  boost::asio::io_context io;
+  const auto here = std::this_thread::get_id();
+  Lock lock(*client_, {.name = "l", .ttl = kWaitLimit});
+  ASSERT_TRUE(lock.acquire(in_time()));
+  std::vector<std::string> seen;
+  auto watcher = std::make_unique<Watcher>(*client_, WatchOptions{.range = {"k"}});
+  ASSERT_TRUE(watcher->subscribe(
+      [&](const Result<etcdserverpb::WatchResponse>& response) {
+        EXPECT_EQ(std::this_thread::get_id(), here);
+        seen.push_back(response.value().events(0).kv().key());
+        watcher.reset();
+        ASSERT_TRUE(client_->remove({lock.key()}));
+      },
+      io.get_executor()));
+  EXPECT_EQ(watcher->subscribe([](const auto&) {}).error().code, ErrorCode::kInvalidArgument);
+  ASSERT_TRUE(lock.lease().on_lost(
+      [&] {
+        EXPECT_EQ(std::this_thread::get_id(), here);
+        seen.push_back(lock.lease().loss_reason());
+      },
+      boost::asio::make_strand(io)));
+  put("k");
+  put("k");
+  io.run_for(kWaitLimit);
+  EXPECT_TRUE(io.stopped());
+  EXPECT_EQ(seen, (std::vector<std::string>{"k", "its key was deleted"}));
+}
+
+TEST_F(Sharing, AHandlerThatIsNotRunPausesItsWatchAndGetsItsErrorLast) {
+  boost::asio::io_context io;
+  Watcher slow(*client_, {.range = {"k"}, .buffer_bytes = 1});
+  Watcher fast(*client_, {.range = {"k"}});
+  std::vector<ErrorCode> errors;
+  int events = 0;
+  const auto handler = [&](const Result<etcdserverpb::WatchResponse>& response) {
+    if (!response) return errors.push_back(response.error().code);
+    ++events;
+    throw std::runtime_error("leaves run()");
+  };
+  ASSERT_TRUE(slow.subscribe(handler, io.get_executor()));
+  std::int64_t revision = 0;
+  for (int i = 0; i < 4; ++i) {
+    revision = put("k");
+    ASSERT_EQ(next_event(fast), revision);
+  }
+  compact(revision);
+  EXPECT_THROW(io.run_for(kWaitLimit), std::runtime_error);
+  io.run_for(kWaitLimit);
+  EXPECT_TRUE(io.stopped());
+  EXPECT_EQ(events, 1);
+  EXPECT_EQ(errors, std::vector{ErrorCode::kCompacted});
+}
+
+TEST_F(Sharing, AReleaseIsNoLoss) {
+  std::atomic<int> losses = 0;
+  {
+    Lock lock(*client_, {.name = "l", .ttl = kWaitLimit});
+    ASSERT_TRUE(lock.lease().on_lost([&losses] { ++losses; }));
+    ASSERT_TRUE(lock.acquire(in_time()));
+  }
+  EXPECT_EQ(losses, 0);
+  Lease lease(*client_);
+  lease.abandon("on purpose");
+  ASSERT_TRUE(lease.on_lost([&losses] { ++losses; }));
+  EXPECT_TRUE(eventually([&losses] { return losses == 1; }));
+}
+
+TEST_F(Sharing, OptionsWithExtremeValuesWorkOrAreRefused) {
+  using std::chrono::milliseconds;
+  using std::chrono::seconds;
+  for (const milliseconds time : {milliseconds::max(), milliseconds(0), milliseconds::min()}) {
+    Settings settings = client_->settings();
+    settings.dial_timeout = settings.keepalive_interval = settings.keepalive_timeout = settings.timeout =
+        time;
+    settings.request_bytes_max = settings.response_bytes_max = SIZE_MAX;
+    if (time.count() < 0) {
+      EXPECT_EQ(Client(settings).get("k").error().code, ErrorCode::kTimeout);
+      settings.timeout = {};
+    }
+    Client client(settings);
+    Watcher watcher(
+        client,
+        {.range = {"k"}, .progress_interval = time, .buffer_bytes = time.count() == 0 ? 0 : SIZE_MAX});
+    const std::int64_t revision = client.put("k", "", {SteadyTime::max() - milliseconds(1)}).value();
+    EXPECT_EQ(next_event(watcher), revision);
+    EXPECT_EQ(client.get("k", {SteadyTime::min()}).error().code, ErrorCode::kTimeout);
+    EXPECT_TRUE(SnapshotDownload(client, {.idle_timeout = seconds::max()}).next());
+  }
+  EXPECT_EQ(Watcher(*client_, {.range = {"k"}, .revision = INT64_MIN}).next().error().code,
+            ErrorCode::kInvalidArgument);
+  EXPECT_EQ(Lease(*client_).grant(seconds::max()).error().code, ErrorCode::kLimit);
+  Lock lock(*client_, {.name = "l", .ttl = seconds(9'000'000'000), .slots = INT64_MAX});
+  EXPECT_TRUE(lock.acquire({SteadyTime::min()}));
+  EXPECT_GT(lock.lease().valid_until(), raft::BootClock::now() + std::chrono::years(1));
 }
 
 TEST_F(Sharing, ThePageAfterTheLastIsEmpty) {

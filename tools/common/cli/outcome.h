@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <expected>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "libkv/client/error.h"
 #include "libraft/base/result.h"
 
 namespace tools {
@@ -54,6 +56,8 @@ struct Failure {
   EtcdExit of_etcd = EtcdExit::kError;
   bool is_out_of_space = false;  ///< a local disk is full, or its quota is exceeded
   raft::Cause cause = raft::Cause::kOther;
+  kv::client::Reason reason = kv::client::Reason::kOther;
+  std::string_view option = {};  ///< set if `text` begins with an option that a file may have set instead
 
   bool operator==(const Failure& other) const { return exit == other.exit && text == other.text; }
 };

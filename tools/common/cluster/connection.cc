@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libkv/client/error_class.h"
 #include "libraft/base/url.h"
 #include "libraft/socket/uri_pattern.h"
 
@@ -73,7 +74,7 @@ Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings&
 
 void set_advice(kv::client::Settings& settings, const TlsSettingNames& names) {
   settings.advice = [tls = TlsAdvice(settings.tls, names)](std::string_view fault) -> std::string_view {
-    if (!fault.contains("etcdserver: unhealthy cluster")) return tls.find(fault);
+    if (kv::client::reason_of(fault) != kv::client::Reason::kUnhealthyCluster) return tls.find(fault);
     return " (a member is healthy once it has been connected to the others for 4s; to find members that "
            "do not respond, run: kvctl endpoint health --cluster)";
   };
@@ -131,7 +132,8 @@ Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view use
 }
 
 Failure failure_of(const kv::client::Error& error) {
-  return {.exit = exit_for_client(error.code), .text = error.text, .cause = error.cause};
+  return {
+      .exit = exit_for_client(error.code), .text = error.text, .cause = error.cause, .reason = error.reason};
 }
 
 }  // namespace tools

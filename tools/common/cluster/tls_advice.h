@@ -1,10 +1,11 @@
 // Says what to do about a TLS handshake that has failed because of a certificate or a setting.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "libkv/client/connect_error.h"
 #include "libkv/rpc/client.h"
 
 namespace tools {
@@ -32,13 +33,7 @@ class TlsAdvice {
   [[nodiscard]] std::string_view find(std::string_view fault) const;
 
  private:
-  struct Rule {
-    std::vector<std::string_view> reasons;  // any of them, in the words of OpenSSL
-    std::string advice;
-    std::string_view condition;  // is in the fault as well
-  };
-
-  std::vector<Rule> rules_;  // the first that matches counts
+  std::map<kv::client::ConnectFault, std::string> advice_;
 };
 
 }  // namespace tools

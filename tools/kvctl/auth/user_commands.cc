@@ -291,7 +291,7 @@ Outcome<void> grant_root_role(Client& client) {
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name(kRoot);
   const auto added = client.call(role, {}, kv::Idempotency::kIdempotent);
-  if (!added && added.error().text != "etcdserver: role name already exists") return refuse(added.error());
+  if (!added && added.error().reason != Reason::kRoleExists) return refuse(added.error());
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user(kRoot);
   grant.set_role(kRoot);
@@ -302,11 +302,11 @@ Outcome<void> grant_root_role(Client& client) {
 Outcome<ExitCode> run_enable(Context& context) {
   const etcdserverpb::AuthEnableRequest request;
   auto enabled = context.client.call(request);
-  if (!enabled && enabled.error().text == "etcdserver: root user does not have root role") {
+  if (!enabled && enabled.error().reason == Reason::kNoRootRole) {
     TRY(grant_root_role(context.client));
     enabled = context.client.call(request);
   }
-  if (!enabled && enabled.error().text == "etcdserver: root user does not exist") {
+  if (!enabled && enabled.error().reason == Reason::kNoRootUser) {
     enabled.error().text +=
         advice_message({"; add it first", {guarded_command({"user", "add"}, {"root"})}},
                        {context.cluster_options, cluster_id_of(context.client).value_or(0)});

@@ -7,6 +7,7 @@
 
 #include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
+#include "libkv/client/failover.h"
 
 namespace tools::kvctl {
 
@@ -64,19 +65,25 @@ Outcome<void> BenchDriver::connect() {
 }
 
 Outcome<void> BenchDriver::dial(std::size_t number, bool waits) {
-  const Endpoint& endpoint = settings_.endpoints[number % settings_.endpoints.size()];
-  for (const SteadyTime began = SteadyTime::clock::now();;) {
-    auto opened = kv::rpc::Channel::connect(*loops_[number % loops_.size()],
-                                            channel_options(settings_, endpoint, settings_.dial_timeout));
+  kv::client::Settings settings = settings_;
+  settings.endpoints = {settings_.endpoints[number % settings_.endpoints.size()]};
+  const TimeLimit limit = time_limit(settings, SteadyTime::clock::now());
+  for (Failover failover(settings, 0);;) {
+    auto opened =
+        kv::rpc::Channel::connect(*loops_[number % loops_.size()],
+                                  channel_options(settings, settings.endpoints[0], settings.dial_timeout));
     if (opened) {
       channels_[number] = std::move(*opened);
       return {};
     }
-    if (!waits || !await_restart(settings_, began, opened.error().cause)) {
-      return refuse(kExitUnavailable,
-                    endpoint.text + ": " + describe_connect_error(settings_, endpoint, opened.error()),
-                    opened.error().cause);
-    }
+    failover.record(failure_to_connect(settings, 0, opened.error()));
+    const auto pause = failover.end_round();
+    if (!waits || failover.gives_up(limit, SteadyTime::clock::now() + pause))
+      return refuse(Failure{.exit = kExitUnavailable,
+                            .text = failover.summary(),
+                            .cause = opened.error().cause,
+                            .reason = failover.error(limit, {}).reason});
+    pause_for(pause, {});
   }
 }
 

@@ -132,7 +132,11 @@ Outcome<void> ControlPlane::connect(Client& client) {
   request.set_ttl(kEventTtl);
   const auto lease = client.call(request, {}, kv::Idempotency::kIdempotent);
   if (!lease && lease.error().code == ErrorCode::kTimeout) return refuse(lease.error());
-  if (!lease) return refuse(kExitNo, "could not grant a lease: " + lease.error().text);
+  if (!lease) {
+    return refuse(Failure{.exit = kExitNo,
+                          .text = "could not grant a lease: " + lease.error().text,
+                          .reason = lease.error().reason});
+  }
   event_lease_ = lease->id();
   return {};
 }

@@ -69,7 +69,7 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
     } else {
       context.io.err << "Failed to get the " << what << " of endpoint " << printable(endpoints[i].text)
                      << " (" << printable(results[i].error().text)
-                     << login_advice(context.settings, results[i].error().text) << ")\n";
+                     << login_advice(context.settings, results[i].error().reason) << ")\n";
     }
   }
   print_list(context.io.out, context.settings.format, heading, successful);
@@ -85,23 +85,26 @@ Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
                        query_targets(context.client, targets, query));
 }
 
-/// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
+/// Returns why the endpoint is not healthy, or an empty text if it is. As for etcdctl, an endpoint is
 /// healthy if it serves a linearizable read and no alarm is active.
-MemberResponse<std::string> find_health_problem(Client& client, bool follows_etcd) {
+MemberResponse<Error> find_health_problem(Client& client, bool follows_etcd) {
   const auto response = client.get("health");
-  if (!response && response.error().text != "etcdserver: permission denied") return {response.error().text};
-  const auto alarms = client.call(etcdserverpb::AlarmRequest());
-  if (!alarms) return {"unable to fetch the alarm list: " + alarms.error().text};
+  if (!response && response.error().reason != Reason::kPermissionDenied) return {response.error()};
+  auto alarms = client.call(etcdserverpb::AlarmRequest());
+  if (!alarms) {
+    alarms.error().text.insert(0, "unable to fetch the alarm list: ");
+    return {alarms.error()};
+  }
   std::string text;
   for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
   if (!text.empty()) text = follows_etcd ? "Active Alarm(s):" + text + " " : "active alarms:" + text;
-  return {text, alarms->header().member_id(), alarms->header().cluster_id()};
+  return {Error{.text = text}, alarms->header().member_id(), alarms->header().cluster_id()};
 }
 
 MemberResponse<EndpointHealth> query_health(bool follows_etcd, Client& client, const Endpoint& endpoint) {
   const auto began = std::chrono::steady_clock::now();
   const auto [problem, responder, cluster] = find_health_problem(client, follows_etcd);
-  EndpointHealth health{.endpoint = endpoint.text, .error = problem};
+  EndpointHealth health{.endpoint = endpoint.text, .error = problem.text, .reason = problem.reason};
   health.took = std::chrono::steady_clock::now() - began;
   return {health, responder, cluster};
 }
@@ -134,7 +137,7 @@ Outcome<ExitCode> run_health(Context& context) {
   warn_of_several_clusters(context, targets.endpoints, clusters);
   for (const EndpointHealth& health : results) {
     if (!health.healthy)
-      return refuse(kExitNo, "unhealthy cluster" + login_advice(context.settings, health.error));
+      return refuse(kExitNo, "unhealthy cluster" + login_advice(context.settings, health.reason));
   }
   return kExitOk;
 }

@@ -81,8 +81,7 @@ Outcome<bool> confirm_upgrade(Context& context) {
               advice_message({"; run", {kvctl_command({"upgrade", "status"})}}, {context.cluster_options}));
     const auto response = context.client.call(request);
     if (response && !std::exchange(is_sent, true)) continue;
-    if (!response && !response.error().text.contains("no inflight downgrade job"))
-      return refuse(response.error());
+    if (!response && response.error().reason != Reason::kNoDowngrade) return refuse(response.error());
     const auto timeout = context.settings.timeout;
     if (timeout.count() != 0 && SteadyTime::clock::now() - began > timeout)
       return refuse(kExitTemporary,

@@ -72,7 +72,7 @@ Outcome<void> check_compared_keys(const TxnRequest& request) {
 /// The server does not say which key of a transaction it has denied, so this lists the first few.
 Failure with_denied_keys(Failure failure, const TxnRequest& request) {
   constexpr std::size_t kKeysMax = 10;
-  if (!failure.text.ends_with("permission denied")) return failure;
+  if (failure.reason != Reason::kPermissionDenied) return failure;
   std::set<std::string> keys;
   for (const auto& compare : request.compare()) keys.insert(quote(compare.key()));
   for (const auto* branch : {&request.success(), &request.failure()}) {

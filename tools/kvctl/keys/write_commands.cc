@@ -262,7 +262,9 @@ Outcome<ExitCode> run_del(Context& context) {
   } else if (auto done = delete_matches(context, *glob, response); !done) {
     if (response.deleted() == 0) return refuse(done.error());
     offer_undo(context, response);
-    return refuse(kExitUnknown, "only some of the keys were deleted: " + done.error().text);
+    return refuse(Failure{.exit = kExitUnknown,
+                          .text = "only some of the keys were deleted: " + done.error().text,
+                          .reason = done.error().reason});
   }
   print(context.io.out, style_of(context.settings), response);
   offer_undo(context, response);

@@ -156,7 +156,7 @@ class QueueWorker {
     if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
     if (response) return {};
     const Error& error = response.error();
-    if (is_outage(error) || error.code == ErrorCode::kCompacted || is_other_cluster(error))
+    if (is_outage(error) || error.code == ErrorCode::kCompacted || error.reason == Reason::kOtherCluster)
       return read_list(until);
     return std::unexpected(error);
   }

@@ -113,11 +113,11 @@ Outcome<ExitCode> run_with_lock(
         Acquired found = lock.acquire(until);
         if (!found && raft::is_final_shortage(found.error().cause))
           return refuse(kExitOs, found.error().text, found.error().cause);
-        is_patient = is_patient || lock.lease().id() != 0;
+        is_patient = is_patient || lock.lease().is_granted();
         const bool may_go_on = !found && is_patient && !until.is_over();
         const bool is_gone = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound);
         queues_again = is_gone ? held.may_have_expired() || deadline != SteadyTime::max()
-                               : may_go_on && is_other_cluster(found.error());
+                               : may_go_on && found.error().reason == Reason::kOtherCluster;
         if (queues_again) return kExitOk;
         if (!may_go_on || !is_outage(found.error())) {
           auto result = action(lock, held, std::move(found));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "libkv/client/dialer.h"
+#include "libkv/client/error_class.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -49,7 +50,7 @@ Result<void> LeaseCalls::grant(const std::map<std::int64_t, std::int64_t>& ttls)
     request.set_ttl(ttl);
     requests.push_back(request.SerializeAsString());
   }
-  RETURN_IF_ERROR(call_all({method_of(request).path, "etcdserver: lease already exists"}, requests));
+  RETURN_IF_ERROR(call_all({method_of(request).path, Reason::kLeaseExists}, requests));
   return {};
 }
 
@@ -62,7 +63,7 @@ Result<std::vector<std::string>> LeaseCalls::call_all(const Method& method,
     for (std::optional<std::string>& response : try_together(method, part)) {
       if (!response) {
         auto again = client_.call_serialized(method.path, kv::Idempotency::kIdempotent, requests[all.size()]);
-        if (!again && again.error().text != method.harmless_error) return std::unexpected(again.error());
+        if (!again && again.error().reason != method.harmless_error) return std::unexpected(again.error());
         response = std::move(again).value_or("");
       }
       all.push_back(std::move(*response));
@@ -87,7 +88,7 @@ LeaseCalls::Responses LeaseCalls::try_together(const Method& method, std::span<c
   for (std::size_t i = 0; i < requests.size(); ++i) {
     channel->unary(method.path, requests[i], options, [&, i](kv::rpc::UnaryResult result) {
       const std::lock_guard held(mutex);
-      if (result.status.ok() || result.status.message == method.harmless_error)
+      if (result.status.ok() || reason_of(result.status.message) == method.harmless_error)
         responses[i] = std::move(result.response);
       if (--open == 0) finished.notify_one();
     });

@@ -40,7 +40,7 @@ class LeaseCalls {
  private:
   struct Method {
     std::string_view path;
-    std::optional<std::string_view> harmless_error;  ///< counts as an empty response
+    std::optional<kv::client::Reason> harmless_error;  ///< counts as an empty response
   };
   using Responses = std::vector<std::optional<std::string>>;
 

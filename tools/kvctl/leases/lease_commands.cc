@@ -7,7 +7,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/error_class.h"
-#include "libkv/client/lease_renewer.h"
+#include "libkv/client/lease_hub.h"
 #include "libraft/base/text.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -193,17 +193,14 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   const milliseconds timeout =
       context.settings.timeout.count() == 0 ? milliseconds(60000) : context.settings.timeout;
-  LeaseRenewer renewer(context.client);
   Retries retries(context, "lease keep-alive");
   for (std::optional<milliseconds> interval;; std::this_thread::sleep_for(*interval)) {
     // A silent endpoint must leave time to ask the others before the lease expires.
-    const auto renew_again = [&] { return renewer.renew(id, std::min(timeout, 2 * *interval), {}); };
-    const SteadyTime began = SteadyTime::clock::now();
-    auto renewed = interval ? retries.persist(renew_again) : renewer.renew(id, timeout, {});
-    while (!renewed && renewed.error().is_temporary() &&
-           await_restart(context.settings, began, renewed.error().cause))
-      renewed = renewer.renew(id, timeout, {});
-    TRY_ASSIGN(const auto response, std::move(renewed));
+    const auto renew_again = [&] {
+      return renew_lease(context.client, id, std::min(timeout, 2 * *interval));
+    };
+    TRY_ASSIGN(const auto response,
+               interval ? retries.persist(renew_again) : renew_lease(context.client, id, timeout));
     const bool has_ended = response.ttl() <= 0;
     if (has_ended) {
       TRY(check_not_rounded(context, id));

@@ -95,9 +95,7 @@ class Registration {
       if (kept.error().code == ErrorCode::kCompacted) continue;
       const bool is_refused = !is_outage(kept.error());
       if (report_attempt(is_refused ? kept : Result<void>()) && is_refused) return false;
-      const bool is_login = kept.error().code == ErrorCode::kNoPermission &&
-                            kept.error().text.contains("authentication failed");
-      if (is_login) return pause_after_refused_login(kept.error(), stop);
+      if (kept.error().reason == Reason::kLoginFailed) return pause_after_refused_login(kept.error(), stop);
       retries.pause(kept.error(), until);
     }
     return true;
@@ -125,7 +123,7 @@ class Registration {
   /// registration, as from a mirror. A user who may only write the key cannot check it.
   Result<void> check_no_value_is_lost(const Until& until) const {
     const auto found = context_.client.call(get_op({key_}).request_range(), until);
-    if (!found && found.error().text.contains("permission denied")) return {};
+    if (!found && found.error().reason == Reason::kPermissionDenied) return {};
     if (!found) return std::unexpected(found.error());
     if (found->kvs().empty() || found->kvs(0).lease() != 0 || found->kvs(0).value() == value_) return {};
     const Advice advice{.text = quote(key_) +

@@ -1,6 +1,7 @@
 // The responses of endpoints in the output formats of etcdctl.
 #pragma once
 
+#include "libkv/client/error.h"
 #include "libraft/base/text.h"
 #include "tools/kvctl/output/output.h"
 
@@ -69,13 +70,14 @@ struct EndpointHealth {
   bool healthy = false;
   std::chrono::nanoseconds took{};
   std::string error;
+  kv::client::Reason reason = kv::client::Reason::kOther;
 };
 
 /// In the simple format, unhealthy endpoints are printed to `err`, as etcdctl does.
 inline void print(std::ostream& out, std::ostream& err, const Style& style,
                   const std::vector<EndpointHealth>& endpoints) {
   std::vector<ListItem> items;
-  for (const auto& [endpoint, healthy, duration, error] : endpoints) {
+  for (const auto& [endpoint, healthy, duration, error, reason] : endpoints) {
     const std::string took = format_duration(duration);
     if (style.format == Format::kSimple) {
       if (healthy)

@@ -23,10 +23,11 @@ class BatchSplitter {
     if (items.size() < too_many_) {
       Outcome<void> sent = send(items);
       if (sent || items.size() <= 1 || sent.error().exit != kExitLimit) return sent;
-      const std::string& text = sent.error().text;
-      if (text.contains("too many operations")) {
+      using kv::client::Reason;
+      const Reason reason = sent.error().reason;
+      if (reason == Reason::kTooManyOperations) {
         too_many_ = items.size();
-      } else if (!text.contains("request is too large") && !text.contains("larger than max")) {
+      } else if (reason != Reason::kRequestTooLarge && reason != Reason::kMessageTooLarge) {
         return sent;
       }
     }

@@ -179,7 +179,10 @@ std::string describe_non_text(std::string_view line) {
 }
 
 std::unexpected<Failure> at_position(const std::string& what, std::size_t number, const Failure& failure) {
-  return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text, failure.cause);
+  return refuse(Failure{.exit = failure.exit,
+                        .text = what + " " + std::to_string(number) + ": " + failure.text,
+                        .cause = failure.cause,
+                        .reason = failure.reason});
 }
 
 /// Whether the list has elements, and none of them has a value.

@@ -129,7 +129,7 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
   // Leases are created only when they are missed, because a short one may also expire during the import.
   constexpr int kGrantRoundsMax = 3;
   auto written = attempt();
-  for (int round = 0; round < kGrantRoundsMax && !written && written.error().text.contains("lease not found");
+  for (int round = 0; round < kGrantRoundsMax && !written && written.error().reason == Reason::kLeaseNotFound;
        ++round) {
     std::map<std::int64_t, std::int64_t> ttls;
     for (const ImportLine& line : part) {

@@ -20,10 +20,9 @@ etcdserverpb::RequestOp count_op(const KeyRange& range) {
 
 /// Names the limit of the servers that a transaction has exceeded, if it has.
 Failure with_txn_limit(Failure failure, const etcdserverpb::TxnRequest& request) {
-  if (failure.text.contains("too many operations")) {
+  if (failure.reason == Reason::kTooManyOperations) {
     failure.text += "; nothing was changed. Raise --max-txn-ops on all members to its default of 128";
-  } else if (failure.text.contains("request is too large") ||
-             failure.text.contains("received message larger")) {
+  } else if (failure.reason == Reason::kRequestTooLarge || failure.reason == Reason::kMessageTooLarge) {
     failure.text += "; nothing was changed. The changes need one request of " +
                     format_bytes(request.ByteSizeLong()) +
                     ", and the default limit is 1.5 MiB: raise --max-request-bytes on all members";
@@ -158,7 +157,7 @@ Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
     return {};
   }
   auto response = client_.call(transaction(changes));
-  while (!response && response.error().text.contains("etcdserver: requested lease not found")) {
+  while (!response && response.error().reason == Reason::kLeaseNotFound) {
     leases_.clear();  // one of them has expired meanwhile
     new_lease_ = 0;
     TRY(look_up_leases(changes));

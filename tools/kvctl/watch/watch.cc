@@ -289,7 +289,9 @@ Result<void> await_burst(const Context& context, const WatchArguments& arguments
   while (change && *change && SteadyTime::clock::now() < latest)
     change = next_match(watcher, arguments.glob, {std::min(latest, SteadyTime::clock::now() + settle)});
   // After a compaction, or a restore from a backup, it is not known whether the keys have changed.
-  if (change || change.error().code == ErrorCode::kCompacted || is_other_cluster(change.error())) return {};
+  if (change || change.error().code == ErrorCode::kCompacted ||
+      change.error().reason == Reason::kOtherCluster)
+    return {};
   return std::unexpected(change.error());
 }
 
@@ -338,7 +340,8 @@ Outcome<ExitCode> run_watch(Context& context) {
   const std::int64_t limit = arguments.limit;
   const SteadyTime deadline = limit != 0 ? wait_deadline(context.options) : SteadyTime::max();
   if (context.options.is_on("on-change")) return run_on_change(context, arguments, deadline);
-  Watcher watcher(context.client, arguments.watch);
+  Watcher watcher(context.client, arguments.watch,
+                  {SteadyTime::clock::now()});  // the waits below can be ended
   const ClosedOutput closed;
   if (const Until until{deadline, closed.token()}; context.options.is_on("keep-going"))
     TRY(Retries(context, "watch").persist([&] { return watcher.open(until); }, until));

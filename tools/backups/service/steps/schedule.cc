@@ -77,8 +77,8 @@ class StepRunner {
     job.since = retention.since;
     job.needs_member = true;
     Failure failure = keep_uploading(host_, job, supervision()).error();
-    if (constexpr std::string_view kOption = "--encrypt-to"; failure.text.starts_with(kOption))
-      failure.text.replace(0, kOption.size(), settings_path() + ": ENCRYPT_TO");
+    if (!failure.option.empty())
+      failure.text.replace(0, failure.option.size(), settings_path() + ": ENCRYPT_TO");
     return refuse(failure);
   }
 

@@ -504,9 +504,9 @@ UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t
 
 Outcome<void> check_encryption_is_chosen(const UploadJob& job) {
   if (!job.recipients.empty()) return {};
-  return refuse(kExitConfig,
-                "--encrypt-to is not set, so nothing is uploaded; set it to a public key of age, or to none "
-                "for a copy that is not encrypted");
+  return refuse_recipients(
+      " is not set, so nothing is uploaded; set it to a public key of age, or to none "
+      "for a copy that is not encrypted");
 }
 
 Outcome<std::uint64_t> upload_once(BackupHost& host, const UploadJob& job) {

@@ -10,3 +10,6 @@ target_link_libraries(member PRIVATE kvd::kv)
 
 add_executable(client client.cc)
 target_link_libraries(client PRIVATE kvd::kv)
+
+add_executable(cache cache.cc)
+target_link_libraries(cache PRIVATE kvd::kv)

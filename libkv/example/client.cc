@@ -32,8 +32,7 @@ Result<void> run(std::string_view addresses) {
   const Until held{.stop = lock.lease().lost()};    // cancels the calls below if the lock is lost
   RETURN_IF_ERROR(lock.proclaim("writing", held));  // kvctl elect --listen author prints this
 
-  Watcher watcher(client, {.range = {"story"}});
-  RETURN_IF_ERROR(watcher.open(held));
+  Watcher watcher(client, {.range = {"story"}}, held);  // receives all changes from here on
 
   for (std::string word; std::cin >> word;) {
     RETURN_IF_ERROR(append(client, word, held));

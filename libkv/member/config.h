@@ -39,24 +39,24 @@ struct Environment {
 struct Config {
   [[nodiscard]] DataDirectory directory() const { return {data_dir, wal_dir, environment.disk}; }
 
-  Environment environment;
+  Environment environment = {};
   std::string name = "default";
   std::string data_dir;
-  std::string wal_dir;
-  std::vector<Url> listen_client_urls;
+  std::string wal_dir = {};
+  std::vector<Url> listen_client_urls = {};
   /// If there are any, HTTP is served there, and only gRPC at `listen_client_urls`.
-  std::vector<Url> listen_client_http_urls;
+  std::vector<Url> listen_client_http_urls = {};
   std::vector<Url> listen_peer_urls;
-  std::vector<Url> listen_metrics_urls;
-  std::vector<Url> advertise_client_urls;
-  std::vector<Url> initial_advertise_peer_urls;
+  std::vector<Url> listen_metrics_urls = {};
+  std::vector<Url> advertise_client_urls = {};
+  std::vector<Url> initial_advertise_peer_urls = {};
   /// The value of that option, if it was replaced by other names for the same addresses.
-  std::vector<Url> peer_urls_as_set;
+  std::vector<Url> peer_urls_as_set = {};
   /// Whether changed peer URLs are announced to the cluster. The start sets it, unless the URLs are a
   /// default.
   bool sets_peer_urls = false;
   /// The names and peer URLs of the initial members, including this one.
-  std::map<std::string, std::vector<std::string>> initial_cluster;
+  std::map<std::string, std::vector<std::string>> initial_cluster = {};
   /// How many initial members are enough to found the cluster. 0: all are needed.
   std::size_t bootstrap_expect = 0;
   /// --initial-cluster-state=existing: this member was added to a running cluster.
@@ -65,17 +65,17 @@ struct Config {
   /// peer URL that other machines can reach, takes an empty directory for a lost disk, and waits.
   bool creates_cluster = false;
   /// --token: says which member of which cluster this one is.
-  std::optional<Identity> join_token;
-  std::vector<std::string> join_peers;
+  std::optional<Identity> join_token = {};
+  std::vector<std::string> join_peers = {};
   std::uint64_t snapshot_count = 100000;
   std::chrono::milliseconds heartbeat_interval{100};
   std::chrono::milliseconds election_timeout{1000};
   std::uint8_t election_priority = 0;
   /// For the https URLs of clients and of metrics.
-  raft::TlsOptions client_tls;
+  raft::TlsOptions client_tls = {};
   /// For https peer URLs: those of this member, and those of others that it connects to. Without a `policy`
   /// of its own, that of `client_tls` applies.
-  raft::TlsOptions peer_tls;
+  raft::TlsOptions peer_tls = {};
   bool uses_peer_tls = false;  ///< set by the start
   /// Whether the certificates of other members must be valid for the host in a peer URL of a member.
   bool verify_peer_hosts = true;
@@ -83,7 +83,7 @@ struct Config {
   bool trusted_network = false;
   /// If not empty, the member serves clients only if they need a login. It fails with this text once it has
   /// caught up with a cluster that needs none.
-  std::string error_without_login;
+  std::string error_without_login = {};
   /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls, by default in
   /// its data directory. It never replaces a certificate that a CA has signed.
   bool creates_client_certificate = false;
@@ -94,13 +94,13 @@ struct Config {
   AutoCompactionOptions auto_compaction{AutoCompactionOptions::Mode::kPeriodic, std::chrono::hours(1)};
   std::chrono::milliseconds watch_progress_interval{600000};
   /// The values of --cors and --host-whitelist (libkv/api/auth/http_access.h).
-  std::vector<std::string> cors_origins;
+  std::vector<std::string> cors_origins = {};
   std::vector<std::string> host_whitelist{"*"};
   /// --client-cert-auth: the name in a client's certificate (client_tls.client_name) is that of a user.
   bool certificate_names = false;
   std::chrono::seconds auth_token_ttl{300};
   /// Set if --auth-token is jwt.
-  std::optional<kv::JwtOptions> jwt;
+  std::optional<kv::JwtOptions> jwt = {};
   int bcrypt_cost = 10;
   std::string initial_cluster_token = "etcd-cluster";
   bool force_new_cluster = false;
@@ -121,7 +121,7 @@ struct Config {
   int self_signed_cert_validity = 1;
   std::chrono::milliseconds grpc_keepalive_min_time{5000};
   std::chrono::milliseconds grpc_keepalive_timeout{20000};
-  std::optional<api::AuditScope> audit_log;
+  std::optional<api::AuditScope> audit_log = {};
   std::chrono::nanoseconds warning_unary_request_duration = std::chrono::milliseconds(300);
   /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
   /// certificates are only created where no files are named.

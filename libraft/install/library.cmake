@@ -2,7 +2,8 @@
 # two components:
 #   lib${NAME}      the library lib/lib${NAME}.so.MAJOR.MINOR, and its client part
 #   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; the linker script lib/kvd/lib${NAME}.so;
-#                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME}
+#                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME};
+#                   its README and examples, in share/doc/kvd/lib${NAME}
 # Everything except the library itself has kvd in its path, because other packages also contain a libraft.so and a raft.h.
 # PKGCONFIG and PACKAGES name the dependencies of HEADERS for pkg-config and for find_package.
 include(CMakePackageConfigHelpers)
@@ -32,6 +33,15 @@ function(kvd_install_library)
     set(WITHOUT \"${without}\")
     set(DESTINATION \"${CMAKE_INSTALL_INCLUDEDIR}/kvd\")
     include(\"${here}/headers.cmake\")" ${dev})
+
+  # Links to other files of the sources become text.
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS README.md)
+  file(READ README.md readme)
+  string(REGEX REPLACE "\\[([^]]*)\\]\\([A-Za-z0-9_-]*[./][A-Za-z0-9_./-]*(#[^)]*)?\\)" "\\1" readme "${readme}")
+  file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/README.md "${readme}")
+  set(documents ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd/lib${name})
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/README.md DESTINATION ${documents} ${dev})
+  install(DIRECTORY example DESTINATION ${documents} ${dev})
 
   # With this script, -l${name} stands for both files.
   file(CONFIGURE OUTPUT lib${name}.ld CONTENT "INPUT(../lib${name}.so.${KVD_SOVERSION} ../lib${part}.so.${KVD_SOVERSION})\n")

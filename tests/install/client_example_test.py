@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Builds the example of the client against the installed libraries, and runs it while the leader is killed."""
+"""Builds the installed examples of the client, and runs them through a killed leader and a compaction."""
 
+import json
+import signal
 import subprocess
 import sys
 import tempfile
@@ -9,7 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 from cluster import Cluster
-from install_test import run
+from install_test import WARNINGS, run
 from testenv import ROOT, bin_dir, binary, environment, time_scale
 from waiting import wait_until
 
@@ -17,14 +19,15 @@ EXAMPLE = ROOT / "libkv" / "example"
 
 
 class ClientExample(unittest.TestCase):
-    def setUp(self):
-        self.work = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kvd-client-")))
-        prefix, build = self.work / "usr", self.work / "build"
+    @classmethod
+    def setUpClass(cls):
+        cls.work = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kvd-client-")))
+        prefix, build = cls.work / "usr", cls.work / "build"
         for component in ("libraft", "libraft-dev", "libkv", "libkv-dev"):
             run("cmake", "--install", bin_dir().parent, "--prefix", prefix, "--component", component)
-        run("cmake", "-S", EXAMPLE, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
-        run("cmake", "--build", build, "--target", "client")
-        self.lib = next(prefix.rglob("libkv.so.*")).parent
+        run("cmake", "-S", prefix / "share/doc/kvd/libkv/example", "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}", WARNINGS)
+        run("cmake", "--build", build)
+        cls.lib = next(prefix.rglob("libkv.so.*")).parent
 
     def start(self, name: str, endpoints: str, words: list) -> subprocess.Popen:
         with (self.work / name).open("w") as output:
@@ -62,6 +65,37 @@ class ClientExample(unittest.TestCase):
             self.assertEqual(self.lines("first"), [" ".join(words[:count + 1]) for count in range(len(words))])
             self.assertEqual(self.lines("second"), [" ".join([*words, "end"])])
             self.assertEqual(queue(), [])
+
+    def test_the_cache_follows_changes_and_lists_again_after_a_compaction(self):
+        with Cluster("kvd", 1) as cluster, (self.work / "notices").open("w") as notices:
+            def kvctl(*words) -> str:
+                return run(binary("kvctl"), "--endpoints", cluster.endpoints, *words)
+
+            def look_up(key: str) -> str:
+                print(key, file=cache.stdin, flush=True)
+                return cache.stdout.readline().strip()
+
+            kvctl("put", "app/a", "listed")
+            cache = self.enterContext(subprocess.Popen([self.work / "build" / "cache", cluster.endpoints, "app/"], text=True, stderr=notices,
+                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment(LD_LIBRARY_PATH=str(self.lib))))
+            self.addCleanup(cache.kill)
+            self.assertEqual(look_up("app/a"), "listed")
+            kvctl("put", "app/b", "watched")
+            wait_until(lambda: look_up("app/b") == "watched", "the cache has the new key")
+
+            cache.send_signal(signal.SIGSTOP)
+            cluster.servers[0].kill()
+            cluster.servers[0].start().wait_healthy()
+            kvctl("del", "app/a")
+            revision = json.loads(kvctl("put", "app/b", "missed", "-w", "json"))["header"]["revision"]
+            kvctl("compaction", revision)
+            cluster.servers[0].terminate()  # it would keep the compacted events for a few seconds
+            cluster.servers[0].start().wait_healthy()
+            cache.send_signal(signal.SIGCONT)
+            wait_until(lambda: (look_up("app/a"), look_up("app/b")) == ("(none)", "missed"), "the cache has caught up")
+            self.assertIn("has been compacted", (self.work / "notices").read_text())
+            cache.stdin.close()
+            self.assertEqual(cache.wait(60 * time_scale()), 0)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ COMPONENTS = ("libraft", "libraft-dev", "libkv", "libkv-dev", "kvd", "kvctl", "k
 PROGRAMS = ("kvd", "kvctl", "kvsnap", "kvwal")
 # The instructions endbr64 and paciasp.
 BRANCH_PROTECTION = {"x86_64": b"\xf3\x0f\x1e\xfa", "aarch64": b"\x3f\x23\x03\xd5"}
-EXAMPLE = ROOT / "libraft" / "example"
+WARNINGS = "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Wpedantic -Werror"
 # Variables of which each library may have its own copy, because nothing depends on their address. `loc` is a source location,
 # and kName a constant of ours.
 HARMLESS_COPIES = re.compile(r"^(guard variable for )?(boost::system::|boost::asio::.*::loc$|std::|(raft|kv)(::\w+)*::k[A-Z]\w*$)")
@@ -61,9 +61,10 @@ class InstallTest(unittest.TestCase):
 
     def test_the_example_works_and_continues_after_a_restart(self):
         build, program = self.work / "build", self.work / "by-pkg-config"
-        run("cmake", "-S", EXAMPLE, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.prefix}")
+        example = self.prefix / "share/doc/kvd/libraft/example"
+        run("cmake", "-S", example, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.prefix}", WARNINGS)
         run("cmake", "--build", build)
-        self.build("kvd-raft", EXAMPLE / "counter.cc", program)
+        self.build("kvd-raft", example / "counter.cc", program)
         ports = [free_port() for _ in range(3)]
         for first, counter in ((0, build / "counter"), (200, program)):
             self.assertEqual(self.count(counter, ports), [
@@ -72,6 +73,12 @@ class InstallTest(unittest.TestCase):
                 f"without their leader, the others counted to {first + 200}",
                 f"the old leader is back and reads {first + 200}",
             ])
+
+    def test_the_readmes_of_the_libraries_are_installed_without_links_that_lead_nowhere(self):
+        for library, header in (("libraft", "libraft/node/node.h"), ("libkv", "libkv/client/watcher.h")):
+            text = (self.prefix / "share/doc/kvd" / library / "README.md").read_text()
+            self.assertIn(header, text)
+            self.assertEqual(re.findall(r"\]\((?!#|https:)[^)]*\)", text), [])
 
     def test_all_headers_compile_and_libkv_links(self):
         include = self.prefix / "include" / "kvd"

@@ -11,7 +11,8 @@
 namespace kv::client {
 
 /// A write that fails with any code except kOutcomeUnknown and kProtocol was not applied. This does not hold
-/// for idempotent requests, which can simply be repeated.
+/// for requests that can simply be repeated, such as a defragmentation, or the grant and the revocation of a
+/// Lease.
 enum class ErrorCode {
   kOutcomeUnknown,   ///< a write was sent, and may or may not have been applied
   kUnreachable,      ///< no endpoint could be reached

@@ -10,7 +10,10 @@ namespace kv::client {
 
 /// An executor of Asio, such as io_context::get_executor() or a strand, or by default a thread of the client.
 /// To pass one of Asio, include <boost/asio.hpp>. A handler that may still be called counts as work, so
-/// io_context::run() does not return before. The context must outlive the object that has the handler.
+/// io_context::run() keeps running until the handler is removed or has been called for the last time. The
+/// context must outlive the object that has the handler.
+///
+/// An exception from a handler leaves io_context::run(). On a thread of the client, it ends the program.
 class Executor {
  public:
   Executor() = default;

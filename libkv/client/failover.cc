@@ -111,7 +111,8 @@ Error Failover::error(const TimeLimit& limit, std::string_view effect) const {
               .cause = (round_.failures > 0 ? round_ : last_round_).cause,
               .reason = decisive_.reason};
   if (code == ErrorCode::kUnreachable) {
-    error.text.insert(0, "no endpoint could be reached: ");
+    error.text.insert(0, settings_->endpoints.empty() ? "no endpoint could be reached: there are none"
+                                                      : "no endpoint could be reached: ");
   } else if (code == ErrorCode::kTimeout) {
     error.text.insert(0, raft::formatted("timed out after {}: ", waited));
   } else {

@@ -1,11 +1,10 @@
 #include "libkv/client/lease.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "libkv/client/background.h"
-#include "libkv/client/delivery.h"
+#include "libkv/client/loss_handler.h"
 
 namespace kv::client {
 namespace {
@@ -14,16 +13,15 @@ constexpr int kGrantsMax = 3;
 
 }  // namespace
 
-struct Lease::LossHandler {
-  std::shared_ptr<Delivery> delivery;
-  std::optional<std::stop_callback<std::function<void()>>> on_stop;
-};
-
 Lease::Lease(Client& client)
     : client_(client), background_(Background::of(client)), state_(std::make_shared<KeptLease>()) {}
 
 Lease::~Lease() {
-  [[maybe_unused]] const auto revoked = revoke();
+  [[maybe_unused]] const auto revoked = revoke({expiry()});
+}
+
+SteadyTime Lease::expiry() const {
+  return SteadyTime::clock::now() + (valid_until() - raft::BootClock::now());
 }
 
 // Granting or revoking a lease twice does no harm, so both can be retried even if the outcome of the first
@@ -48,7 +46,7 @@ Result<void> Lease::grant(std::chrono::seconds ttl, const Until& until) {
 }
 
 Result<void> Lease::revoke(const Until& until) {
-  remove_handler();
+  LossHandler::remove(loss_handler_);
   if (!is_granted() || std::exchange(is_revoked_, true)) return {};
   abandon("the lease was revoked");
   etcdserverpb::LeaseRevokeRequest request;
@@ -64,24 +62,7 @@ void Lease::abandon(std::string reason) {
 }
 
 Result<void> Lease::on_lost(std::function<void()> handler, const Executor& executor) {
-  if (!handler) return fail(ErrorCode::kInvalidArgument, "the handler of the lease is empty");
-  LeaseHub& hub = background_->leases;
-  if (Delivery::is_default(executor)) RETURN_IF_ERROR(hub.start());
-  auto once = [handler = std::move(handler), was_called = false] mutable {
-    if (!std::exchange(was_called, true)) handler();
-    return Delivery::Next::kEnd;
-  };
-  remove_handler();
-  const auto delivery =
-      std::make_shared<Delivery>(executor, std::bind_front(&LeaseHub::post_handler, &hub), std::move(once));
-  const auto stored = loss_handler_ = std::make_shared<LossHandler>(delivery);
-  // From here on, the handler may run, and destroy this object.
-  stored->on_stop.emplace(lost(), [delivery] { delivery->schedule(); });
-  return {};
-}
-
-void Lease::remove_handler() {
-  if (const auto removed = std::exchange(loss_handler_, nullptr)) removed->delivery->cancel();
+  return LossHandler::set(loss_handler_, background_->leases, lost(), std::move(handler), executor);
 }
 
 void Lease::tolerate_outages() {

@@ -17,6 +17,7 @@
 
 namespace kv::client {
 
+class LossHandler;
 struct KeptLease;
 
 /// Keeps a lease alive. All leases of a client are renewed on one stream, which carries no calls and no
@@ -31,7 +32,7 @@ class KV_EXPORT Lease {
   static constexpr std::int64_t kNotGranted = std::numeric_limits<std::int64_t>::min();
 
   explicit Lease(Client& client);
-  /// Calls revoke(), and ignores its result.
+  /// Calls revoke(), and ignores its result. During an outage, it only tries until valid_until().
   ~Lease();
 
   /// Creates the lease, unless this object has done so before. The server may choose a longer time to live.
@@ -59,10 +60,13 @@ class KV_EXPORT Lease {
   /// A stop is requested when the lease is lost or revoked. Pass it to the work that depends on the lease.
   /// Its callbacks may run on an internal thread, and must not revoke or destroy the lease.
   [[nodiscard]] std::stop_token lost() const;
-  /// Calls `handler` once when the lease is lost, or now if it is lost already. This replaces an earlier
-  /// handler. revoke() and the destructor do not call it, and wait until it has returned, unless it is their
-  /// caller. It must not destroy the client. Without an executor, it runs on a thread of the client, possibly
-  /// at the same time as other handlers, so that those cannot delay it.
+  /// Calls `handler` once when the lease is lost, or now if it is lost already. It replaces an earlier
+  /// handler. Without an executor, it runs on a thread of the client, possibly at the same time as other
+  /// handlers, so that those cannot delay it. It may destroy the lease, but not the client.
+  ///
+  /// revoke() and the destructor remove the handler. If it is running on another thread, they wait for it, so
+  /// do not call them while you hold a mutex that it locks. If the handlers of several leases share state,
+  /// run them on one strand.
   Result<void> on_lost(std::function<void()> handler, const Executor& executor = {});
   /// Empty until the lease is lost.
   [[nodiscard]] std::string loss_reason() const;
@@ -70,9 +74,8 @@ class KV_EXPORT Lease {
  private:
   friend class Lock;
 
-  struct LossHandler;
-
-  void remove_handler();
+  /// Returns valid_until() as a deadline.
+  [[nodiscard]] SteadyTime expiry() const;
 
   Client& client_;
   const std::shared_ptr<Background> background_;

@@ -27,6 +27,9 @@ constexpr milliseconds kCallbackTimeMax{20};
 constexpr std::size_t kReportersMax = 256;
 /// Handlers may block only so many of them. The others remain for the stops.
 constexpr std::size_t kHandlersAtOnceMax = 192;
+/// At least so many streams are tried within LeaseTable::patience().
+constexpr std::ptrdiff_t kTurnsMin = 4;
+constexpr std::size_t kStreamsMax = 16;
 constexpr std::string_view kNotRenewed = "the lease was not renewed";
 
 /// Returns when to look at the clock again, in order not to miss `time`.
@@ -185,31 +188,26 @@ void LeaseHub::report_next(Guard& lock) {
   if (report_began_ == began) report_began_.reset();
 }
 
-LeaseHub::Stream* LeaseHub::find_stream(std::size_t endpoint, std::uint64_t number) {
-  const auto found = streams_.find(endpoint);
-  return found != streams_.end() && found->second.number == number ? &found->second : nullptr;
-}
-
-void LeaseHub::on_message(std::size_t endpoint, std::uint64_t number, const std::string& bytes) {
+void LeaseHub::on_message(std::uint64_t number, const std::string& bytes) {
   LeaseKeepAliveResponse response;
-  if (!response.ParseFromString(bytes))
-    return on_done(endpoint, number, {rpc::Code::kUnimplemented, kInvalidResponse});
+  if (!response.ParseFromString(bytes)) return on_done(number, {rpc::Code::kUnimplemented, kInvalidResponse});
   const Guard lock(mutex_);
-  Stream* const stream = find_stream(endpoint, number);
-  if (stream == nullptr || stream->end) return;
-  stream->silent_since = SteadyTime::clock::now();
-  answered_ = endpoint;
+  const auto found = streams_.find(number);
+  if (found == streams_.end() || found->second.end) return;
+  Stream& stream = found->second;
+  stream.silent_since = SteadyTime::clock::now();
+  answered_ = number;
   tokens_refused_ = 0;
-  KeptLease* const lease = table_.answer(stream->renewals, response.id(), response.ttl() > 0);
+  KeptLease* const lease = table_.answer(stream.renewals, response.id(), response.ttl() > 0);
   complete(lease, std::move(response));
   wake();
 }
 
-void LeaseHub::on_done(std::size_t endpoint, std::uint64_t number, rpc::Status status) {
+void LeaseHub::on_done(std::uint64_t number, rpc::Status status) {
   const Guard lock(mutex_);
-  Stream* const stream = find_stream(endpoint, number);
-  if (stream == nullptr || stream->end) return;
-  stream->end = std::move(status);
+  const auto found = streams_.find(number);
+  if (found == streams_.end() || found->second.end) return;
+  found->second.end = std::move(status);
   wake();
 }
 
@@ -233,15 +231,14 @@ void LeaseHub::run(const std::stop_token& stop) {
 }
 
 SteadyTime LeaseHub::step(Guard& lock, const std::stop_token& stop) {
-  if (const auto endpoint = std::exchange(answered_, std::nullopt)) settle(lock, *endpoint);
+  if (const auto number = std::exchange(answered_, std::nullopt)) settle(lock, *number);
   table_.advance(BootClock::now());
   const SteadyTime now = SteadyTime::clock::now();
   const milliseconds limit = silence_limit();
-  const auto share =
-      table_.patience() / std::max<std::ptrdiff_t>(1, std::ssize(client_.settings().endpoints));
+  const auto share = table_.patience() / std::max(kTurnsMin, std::ssize(client_.settings().endpoints));
   SteadyTime next = SteadyTime::max();
   SteadyTime ask_at = not_before_;
-  for (auto& [endpoint, stream] : streams_) {
+  for (auto& [number, stream] : streams_) {
     const bool retires = is_retired(stream);
     if (!stream.end && !retires) send_due(stream);
     const bool is_awaited = !stream.renewals.open.empty();
@@ -250,7 +247,7 @@ SteadyTime LeaseHub::step(Guard& lock, const std::stop_token& stop) {
       last_silence_ = limit;
     }
     if (stream.end || table_.empty() || (retires && !is_awaited)) {
-      handle_end(lock, endpoint);
+      handle_end(lock, number);
       return now;
     }
     if (!is_awaited) continue;
@@ -263,6 +260,7 @@ SteadyTime LeaseHub::step(Guard& lock, const std::stop_token& stop) {
     if (dialer_) unlocked(lock, [this] { dialer_.reset(); });
     return next;
   }
+  if (streams_.size() == kStreamsMax) return next;
   if (now < ask_at) return std::min(next, ask_at);
   ask_next_endpoint(lock, stop);
   return now;
@@ -293,10 +291,12 @@ Failover& LeaseHub::failover() {
 }
 
 void LeaseHub::ask_next_endpoint(Guard& lock, const std::stop_token& stop) {
+  const bool is_first = !failover_;
   Failover& attempts = failover();
-  for (const std::size_t silent : streams_ | std::views::keys) {
-    if (std::erase(attempts.candidates(), silent) > 0)
-      record(failure_of_call(silent, {rpc::Code::kDeadlineExceeded, "no response"}));
+  if (!streams_.empty()) {
+    const std::size_t silent = streams_.rbegin()->second.endpoint;
+    if (is_first) std::erase(attempts.candidates(), silent);
+    record(failure_of_call(silent, {rpc::Code::kDeadlineExceeded, "no response"}));
   }
   if (attempts.candidates().empty()) return end_round();
   const std::size_t expected = attempts.candidates().front();
@@ -337,23 +337,24 @@ void LeaseHub::open_stream(Guard& lock, std::size_t endpoint, const std::stop_to
   accept_redirects(client_.settings(), options.metadata);
   if (!token->empty()) options.metadata.emplace_back("token", *token);
   const std::uint64_t number = ++last_stream_;
-  Stream& stream = streams_[endpoint] = {.number = number,
-                                         .token = *token,
-                                         .renewals = {.open_max = std::exchange(open_max_, 1)},
-                                         .opened = BootClock::now()};
+  Stream& stream = streams_[number] = {.endpoint = endpoint,
+                                       .token = *token,
+                                       .renewals = {.open_max = std::exchange(open_max_, 1)},
+                                       .opened = BootClock::now()};
   std::shared_ptr<rpc::ClientStream> call;
   unlocked(lock, [&] {
     call = channels_.at(endpoint)->stream(etcdserverpb::Lease::LeaseKeepAlive, std::move(options),
-                                          {std::bind_front(&LeaseHub::on_message, this, endpoint, number),
-                                           std::bind_front(&LeaseHub::on_done, this, endpoint, number)});
+                                          {std::bind_front(&LeaseHub::on_message, this, number),
+                                           std::bind_front(&LeaseHub::on_done, this, number)});
   });
   stream.call = std::move(call);
   send_due(stream);  // also if it has ended already, so that this counts as a failed attempt
 }
 
-void LeaseHub::handle_end(Guard& lock, std::size_t endpoint) {
-  const Stream stream = streams_.at(endpoint);
-  close_stream(lock, endpoint);
+void LeaseHub::handle_end(Guard& lock, std::uint64_t number) {
+  const Stream stream = streams_.at(number);
+  const std::size_t endpoint = stream.endpoint;
+  close_stream(lock, number);
   if (stream.renewals.open.empty()) open_max_ = stream.renewals.open_max;
   if (!stream.end || stream.renewals.open.empty()) return;
   FailedAttempt attempt = failure_of_call(endpoint, *stream.end);
@@ -395,18 +396,19 @@ void LeaseHub::end_round() {
   }
 }
 
-void LeaseHub::settle(Guard& lock, std::size_t endpoint) {
+void LeaseHub::settle(Guard& lock, std::uint64_t number) {
+  if (!streams_.contains(number)) return;
+  const std::size_t endpoint = streams_.at(number).endpoint;
   if (home_.value_or(PreferredEndpoint::of(client_)) != endpoint) PreferredEndpoint::set(client_, endpoint);
   home_ = endpoint;
-  if (!std::exchange(failover_, std::nullopt) && channels_.size() <= 1) return;
+  failover_.reset();
   not_before_ = {};
   login_pause_ = {};
-  for (const std::size_t other : endpoints_from(client_.settings(), endpoint + 1)) {
-    if (other == endpoint) continue;
-    close_stream(lock, other);
-    channels_.erase(other);
-  }
-  unlocked(lock, [this] { dialer_.reset(); });
+  while (streams_.size() > 1)
+    close_stream(lock,
+                 streams_.begin()->first != number ? streams_.begin()->first : streams_.rbegin()->first);
+  std::erase_if(channels_, [endpoint](const auto& one) { return one.first != endpoint; });
+  if (dialer_) unlocked(lock, [this] { dialer_.reset(); });
 }
 
 void LeaseHub::begin_again_at(std::size_t endpoint) {
@@ -414,8 +416,8 @@ void LeaseHub::begin_again_at(std::size_t endpoint) {
   failover_.reset();
 }
 
-void LeaseHub::close_stream(Guard& lock, std::size_t endpoint) {
-  if (const auto closed = streams_.extract(endpoint)) unlocked(lock, [&] { closed.mapped().call->cancel(); });
+void LeaseHub::close_stream(Guard& lock, std::uint64_t number) {
+  if (const auto closed = streams_.extract(number)) unlocked(lock, [&] { closed.mapped().call->cancel(); });
 }
 
 }  // namespace kv::client

@@ -2,8 +2,11 @@
 //
 // A renewal that waits for a dead member loses the lease, but one that is made twice does no harm. So if the
 // stream is silent for its share of LeaseTable::patience(), another one is opened at the next endpoint, and
-// the silent one stays open. The first stream that answers is kept, and the others are closed. Each endpoint
-// has at most one stream. A stream never renews a lease twice, but is replaced on its connection before that:
+// the silent one stays open. The first stream that answers is kept, and the others are closed. This goes on
+// round after round, also at endpoints that have a silent stream: a follower of etcd may wait for a leader
+// that is dead, although a new request would reach the next one.
+//
+// A stream never renews a lease twice, but is replaced on its connection before that:
 // etcd's gRPC proxy would hold the second request back until it renews the lease by itself.
 //
 // The hub's thread connects, logs in and sends, and never calls the program. Because it can wait for the
@@ -13,7 +16,7 @@
 // takes long.
 //
 // For example, the leases have a TTL of 9 s, and the first of three endpoints hangs. The second one is asked
-// after 1 s, and renews them. The stream to the first is closed, and later renewals go to the second.
+// after 0.75 s, and renews them. The stream to the first is closed, and later renewals go to the second.
 #pragma once
 
 #include <chrono>
@@ -72,7 +75,7 @@ class LeaseHub {
   using Guard = std::unique_lock<std::mutex>;
 
   struct Stream {
-    std::uint64_t number = 0;
+    std::size_t endpoint = 0;
     std::string token;
     std::shared_ptr<rpc::ClientStream> call;  // shared with its channel; null while it is started
     Renewals renewals;
@@ -96,9 +99,8 @@ class LeaseHub {
   void report_next(Guard& lock);
 
   // On the thread of the event loop.
-  Stream* find_stream(std::size_t endpoint, std::uint64_t number);
-  void on_message(std::size_t endpoint, std::uint64_t number, const std::string& bytes);
-  void on_done(std::size_t endpoint, std::uint64_t number, rpc::Status status);
+  void on_message(std::uint64_t number, const std::string& bytes);
+  void on_done(std::uint64_t number, rpc::Status status);
 
   // On the hub's thread.
   void run(const std::stop_token& stop);
@@ -110,14 +112,14 @@ class LeaseHub {
   void send_due(Stream& stream);
   void ask_next_endpoint(Guard& lock, const std::stop_token& stop);
   void open_stream(Guard& lock, std::size_t endpoint, const std::stop_token& stop);
-  void handle_end(Guard& lock, std::size_t endpoint);
+  void handle_end(Guard& lock, std::uint64_t number);
   void record(FailedAttempt attempt);
   void end_round();
-  /// Stays with an endpoint that has answered, and leaves the others.
-  void settle(Guard& lock, std::size_t endpoint);
+  /// Keeps a stream that has answered, and closes the others.
+  void settle(Guard& lock, std::uint64_t number);
   /// After a refusal. The next stream is opened without a pause, because the other leases are waiting.
   void begin_again_at(std::size_t endpoint);
-  void close_stream(Guard& lock, std::size_t endpoint);
+  void close_stream(Guard& lock, std::uint64_t number);
   Failover& failover();
 
   Client& client_;
@@ -133,10 +135,10 @@ class LeaseHub {
 
   std::mutex mutex_;  // guards the members below, and the leases
   LeaseTable table_;
-  std::map<std::size_t, Stream> streams_;  // by endpoint; only the hub's thread adds and removes them
+  std::map<std::uint64_t, Stream> streams_;  // by number; only the hub's thread adds and removes them
   std::map<KeptLease*, SingleRenewal> singles_;
-  std::optional<std::size_t> answered_;  // an endpoint, since the last step
-  SteadyTime not_before_;                // earliest time at which to ask another endpoint
+  std::optional<std::uint64_t> answered_;  // a stream, since the last step
+  SteadyTime not_before_;                  // earliest time at which to ask another endpoint
   std::chrono::milliseconds login_pause_{0};
   std::deque<std::function<void()>> handlers_;  // at most one for each lease
   int tokens_refused_ = 0;                      // in a row

@@ -5,6 +5,7 @@
 
 #include "libkv/client/error_class.h"
 #include "libkv/client/held_key.h"
+#include "libkv/client/loss_handler.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libraft/base/units.h"
@@ -84,10 +85,16 @@ Lock::Lock(Client& client, Lease& lease, LockOptions options)
     : client_(client), options_(std::move(options)), lease_(lease) {}
 
 Lock::~Lock() {
-  [[maybe_unused]] const auto released = release();
+  [[maybe_unused]] const auto released = release_by({lease_.expiry()});
+}
+
+Result<void> Lock::on_lost(std::function<void()> handler, const Executor& executor) {
+  return LossHandler::set(loss_handler_, Background::of(client_)->leases, lease_.lost(), std::move(handler),
+                          executor);
 }
 
 Result<RangeResponse> Lock::acquire(const Until& until) {
+  if (options_.slots < 1) return fail(ErrorCode::kInvalidArgument, "a lock needs at least one slot");
   if (own_lease_) {
     if (options_.waits_through_outages && !held_) lease_.tolerate_outages();
     RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
@@ -112,11 +119,15 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
   return entry;
 }
 
-// A shared lease outlives the lock, so a key that is left behind would hold the lock for ever. Hence
-// release() ends the lease unless the key is certainly gone, and no request can bring it back.
 Result<void> Lock::release(const Until& until) {
   const SteadyTime now = SteadyTime::clock::now();
-  const Until limit{until.deadline > now ? until.deadline : now + lease_.margin(), until.stop};
+  return release_by({until.deadline > now ? until.deadline : now + lease_.margin(), until.stop});
+}
+
+// A shared lease outlives the lock, so a key that is left behind would hold the lock for ever. Hence
+// this ends the lease unless the key is certainly gone, and no request can bring it back.
+Result<void> Lock::release_by(const Until& limit) {
+  LossHandler::remove(loss_handler_);
   if (held_) held_->stop();
   if (own_lease_) return lease_.revoke(limit);
   if (std::exchange(is_released_, true) || (revision_ == 0 && !is_in_doubt_)) return {};
@@ -136,7 +147,7 @@ Result<std::optional<RangeResponse>> Lock::join_queue(const Until& until) {
     key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id())) +
            (own_lease_ ? "" : "-" + std::to_string(++lease_.locks_)) + slots_suffix(options_.slots);
   }
-  const std::int64_t slots = std::max<std::int64_t>(options_.slots, 1);
+  const std::int64_t slots = options_.slots;
   etcdserverpb::RequestOp read_queue;
   *read_queue.mutable_request_range() = newest_keys_request(options_.name, slots);
   Txn txn;
@@ -173,7 +184,7 @@ Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
     if (entry) return std::move(*entry);
   }
   // Each client waits only for its predecessor, so that a released lock wakes one client and not all of them.
-  const std::int64_t slots = std::max<std::int64_t>(options_.slots, 1);
+  const std::int64_t slots = options_.slots;
   RangeRequest request = newest_keys_request(options_.name, slots);
   request.set_max_create_revision(revision_ - 1);
   for (;;) {

@@ -41,7 +41,8 @@ class KV_EXPORT Lock {
   /// are lost. LockOptions::ttl has no effect, and waits_through_outages is refused, as it would endanger the
   /// others.
   Lock(Client& client, Lease& lease, LockOptions options);
-  /// Calls release(), and ignores its result.
+  /// Calls release(), and ignores its result. During an outage, it only tries until the lease may have
+  /// expired.
   ~Lock();
 
   /// Waits until the lock is held, and returns the result of reading its key. Fails with kConflict if another
@@ -51,22 +52,26 @@ class KV_EXPORT Lock {
   Result<etcdserverpb::RangeResponse> acquire(const Until& until = {});
   /// Changes the value without giving up the lock. Fails with kLost if it is not held.
   Result<void> proclaim(std::string value, const Until& until = {});
-  /// Releases the lock, or leaves the queue. It is retried like a read, and a deadline in the past allows
-  /// Lease::margin() for it. If it fails, the lease is no longer renewed, and the same happens when it
-  /// expires. Further calls do nothing.
+  /// Releases the lock, or leaves the queue. The request is retried like a read. If the deadline is in the
+  /// past, it still gets the time of Lease::margin(). If it fails, the lease is abandoned, and its expiry
+  /// releases the lock. Further calls do nothing.
   Result<void> release(const Until& until = {});
 
-  /// lease().lost() and lease().on_lost() report the loss of the lock, also if its key is deleted. lost()
-  /// reports a release too if the lease is the lock's own.
+  /// Like Lease::on_lost(), but each lock has a handler of its own, which release() and the destructor
+  /// remove.
+  Result<void> on_lost(std::function<void()> handler, const Executor& executor = {});
+  /// If the key of the lock is deleted, the lease counts as lost too, so lease().lost() reports every loss of
+  /// the lock. If the lock has a lease of its own, release() revokes it, which also requests that stop.
   [[nodiscard]] Lease& lease() { return lease_; }
-  /// NAME/ followed by the lease ID in hexadecimal, for a shared lease by -NUMBER, and for a semaphore by
-  /// -of-SLOTS.
+  /// The key is NAME/LEASE, with the ID in hexadecimal. With a shared lease, -NUMBER is appended to it. The
+  /// key of a semaphore ends with -of-SLOTS.
   [[nodiscard]] const std::string& key() const { return key_; }
   /// The create revision of key(), which is greater for every later holder. A transaction that compares it
   /// is applied only while the lock is held.
   [[nodiscard]] std::int64_t fencing_token() const { return revision_; }
 
  private:
+  Result<void> release_by(const Until& limit);
   /// Returns the result of reading the key if it holds the lock at once.
   Result<std::optional<etcdserverpb::RangeResponse>> join_queue(const Until& until);
   Result<etcdserverpb::RangeResponse> wait_for_turn(const Until& until);
@@ -81,6 +86,7 @@ class KV_EXPORT Lock {
   std::int64_t revision_ = 0;
   bool is_in_doubt_ = false;  // a request that writes the key may still be on its way
   bool is_released_ = false;
+  std::shared_ptr<LossHandler> loss_handler_;
   std::shared_ptr<HeldKey> held_;  // once the lock was acquired
 };
 

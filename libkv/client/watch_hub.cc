@@ -29,7 +29,7 @@ constexpr milliseconds kProgressRepeatPause{250};
 constexpr milliseconds kUnusedConnectionTime{3000};
 
 milliseconds create_timeout(const Settings& settings) {
-  return settings.timeout.count() == 0 ? kCreateTimeout : settings.timeout;
+  return settings.timeout.count() <= 0 ? kCreateTimeout : settings.timeout;
 }
 
 /// Waits until `holds`, or `until` is over. Returns `holds()`.

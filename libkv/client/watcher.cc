@@ -30,7 +30,7 @@ Result<void> Watcher::subscribe(Handler handler, const Executor& executor) {
   // The handler may destroy this object, so nothing follows its call.
   auto step = [this, handler = std::move(handler), has_failed = false] mutable {
     if (has_failed) return Delivery::Next::kEnd;
-    auto response = next({SteadyTime::min()});
+    auto response = receive({SteadyTime::min()});
     if (response && !*response) return Delivery::Next::kWait;
     has_failed = !response;
     handler(response ? Result<WatchResponse>(std::move(**response)) : std::unexpected(response.error()));
@@ -43,13 +43,20 @@ Result<void> Watcher::subscribe(Handler handler, const Executor& executor) {
 }
 
 Result<bool> Watcher::open(const Until& until) {
+  if (delivery_) return fail(ErrorCode::kInvalidArgument, "the watch has a handler, which gets its errors");
   auto created = hub_->open(*watch_, until);
   if (!created) cancellation_ = watch_->cancellation;
   return created;
 }
 
-// The response is parsed here, so that the thread that serves all watches does not have to.
 Result<std::optional<WatchResponse>> Watcher::next(const Until& until) {
+  if (delivery_)
+    return fail(ErrorCode::kInvalidArgument, "the watch has a handler, which gets its responses");
+  return receive(until);
+}
+
+// The response is parsed here, so that the thread that serves all watches does not have to.
+Result<std::optional<WatchResponse>> Watcher::receive(const Until& until) {
   const auto received = hub_->next(*watch_, until);
   if (!received) {
     cancellation_ = watch_->cancellation;

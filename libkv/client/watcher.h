@@ -31,7 +31,8 @@ struct WatchOptions {
   /// etcd is not asked, because older versions answer ahead of their events. It reports every 10 minutes.
   std::chrono::milliseconds progress_interval{5000};
   /// The watch is paused while its unread responses take this much. The last one is kept whole, however large
-  /// it is. While all buffers of the client together exceed 256 MiB, each is full at its equal share of that.
+  /// it is. If all buffers of the client together exceed 256 MiB, each watch is limited to an equal share of
+  /// that.
   std::size_t buffer_bytes = 8U << 20U;
 };
 
@@ -60,11 +61,10 @@ class KV_EXPORT Watcher {
   /// Waits until the handler has returned, unless it is the caller.
   ~Watcher();
 
-  /// Passes the responses to `handler`, one at a time, so that no thread has to wait in next(), which must
-  /// not be called afterwards. Responses stay in the buffer until the handler is ready for them. Without an
-  /// executor, the handlers of all watches of the client take turns on one more thread. A handler may use the
-  /// client and destroy its watcher, but must not destroy the client. Fails if the watch has a handler
-  /// already.
+  /// Passes the responses to `handler`, one at a time, so that no thread has to wait in next(), which fails
+  /// from then on. Responses stay in the buffer until the handler is ready for them. Without an executor, the
+  /// handlers of all watches of the client take turns on one more thread. A handler may use the client and
+  /// destroy its watcher, but must not destroy the client. Fails if the watch has a handler already.
   Result<void> subscribe(Handler handler, const Executor& executor = {});
 
   /// Returns the next response with events or, if WatchOptions::progress is set, the next progress
@@ -88,10 +88,13 @@ class KV_EXPORT Watcher {
   /// a response without events, once the watch has caught up. Thread-safe.
   void request_progress();
 
-  /// Waits until the server has created the watch. Returns false if `until` ends the wait.
+  /// Waits until the server has created the watch, and must precede subscribe(). Returns false if `until`
+  /// ends the wait.
   Result<bool> open(const Until& until = {});
 
  private:
+  Result<std::optional<etcdserverpb::WatchResponse>> receive(const Until& until);
+
   const std::shared_ptr<WatchHub> hub_;  // shared with the client
   const std::unique_ptr<HubWatch> watch_;
   std::optional<etcdserverpb::WatchResponse> cancellation_;

@@ -89,6 +89,14 @@ TEST(ClientCalls, ALeaseThatCannotBeRenewedCancelsTheWorkThatDependsOnIt) {
   EXPECT_EQ(lease.grant(std::chrono::seconds(1)).error().code, ErrorCode::kLost);
 }
 
+TEST(ClientCalls, TheDestructorOfALeaseDoesNotWaitBeyondItsExpiry) {
+  SilentServer server(etcdserverpb::Lease::LeaseRevoke);
+  Settings settings = server.settings();
+  settings.timeout = {};  // a request without another limit never ends
+  Client client(settings);
+  EXPECT_TRUE(Lease(client).grant(std::chrono::seconds(1)));
+}
+
 TEST(ClientCalls, AWatchThatIsNotReadDelaysNoOtherCall) {
   tools::kvctl::StreamScript script{{tools::kvctl::created_at(1)}, {}};
   for (int revision = 2; revision < 1000; ++revision)

@@ -490,8 +490,9 @@ TEST_F(Sharing, HandlersRunOnTheExecutorOfTheProgramAndKeepItRunning) {
         ASSERT_TRUE(client_->remove({lock.key()}));
       },
       io.get_executor()));
+  EXPECT_EQ(watcher->next().error().code, ErrorCode::kInvalidArgument);
   EXPECT_EQ(watcher->subscribe([](const auto&) {}).error().code, ErrorCode::kInvalidArgument);
-  ASSERT_TRUE(lock.lease().on_lost(
+  ASSERT_TRUE(lock.on_lost(
       [&] {
         EXPECT_EQ(std::this_thread::get_id(), here);
         seen.push_back(lock.lease().loss_reason());
@@ -529,11 +530,26 @@ TEST_F(Sharing, AHandlerThatIsNotRunPausesItsWatchAndGetsItsErrorLast) {
   EXPECT_EQ(errors, std::vector{ErrorCode::kCompacted});
 }
 
+TEST_F(Sharing, EachLockOfASharedLeaseHasItsOwnHandler) {
+  std::atomic<int> losses = 0;
+  Lease lease(*client_);
+  ASSERT_TRUE(lease.grant(kWaitLimit));
+  std::deque<Lock> locks;
+  for (const int weight : {1, 10, 100}) {
+    locks.emplace_back(*client_, lease, LockOptions{.name = std::to_string(weight)});
+    ASSERT_TRUE(locks.back().acquire(in_time()));
+    ASSERT_TRUE(locks.back().on_lost([&losses, weight] { losses += weight; }));
+  }
+  locks.pop_back();
+  ASSERT_TRUE(client_->remove({locks.front().key()}));
+  EXPECT_TRUE(eventually([&losses] { return losses == 11; }));
+}
+
 TEST_F(Sharing, AReleaseIsNoLoss) {
   std::atomic<int> losses = 0;
   {
     Lock lock(*client_, {.name = "l", .ttl = kWaitLimit});
-    ASSERT_TRUE(lock.lease().on_lost([&losses] { ++losses; }));
+    ASSERT_TRUE(lock.on_lost([&losses] { ++losses; }));
     ASSERT_TRUE(lock.acquire(in_time()));
   }
   EXPECT_EQ(losses, 0);
@@ -566,6 +582,7 @@ TEST_F(Sharing, OptionsWithExtremeValuesWorkOrAreRefused) {
   }
   EXPECT_EQ(Watcher(*client_, {.range = {"k"}, .revision = INT64_MIN}).next().error().code,
             ErrorCode::kInvalidArgument);
+  EXPECT_EQ(Lock(*client_, {.name = "l", .slots = 0}).acquire().error().code, ErrorCode::kInvalidArgument);
   EXPECT_EQ(Lease(*client_).grant(seconds::max()).error().code, ErrorCode::kLimit);
   Lock lock(*client_, {.name = "l", .ttl = seconds(9'000'000'000), .slots = INT64_MAX});
   EXPECT_TRUE(lock.acquire({SteadyTime::min()}));

@@ -19,7 +19,7 @@ class Executor {
   Executor() = default;
   template <class AsioExecutor>
     requires(!std::same_as<AsioExecutor, Executor>)
-  Executor(AsioExecutor executor)  // NOLINT(google-explicit-constructor): callers pass their executor itself
+  Executor(const AsioExecutor& executor)  // not explicit, so that callers pass their executor itself
       : post_([executor](std::function<void()> task) { post(executor, std::move(task)); }), hold_([executor] {
           return std::make_shared<decltype(make_work_guard(executor))>(make_work_guard(executor));
         }) {}

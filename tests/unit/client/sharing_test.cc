@@ -165,6 +165,7 @@ TEST_F(Sharing, TenThousandLeasesAndWatchesWithHandlersNeedFewerThanTenThreads) 
   const auto in_parallel = [&leases](const auto& action) {
     constexpr std::size_t kThreads = 50;
     std::vector<std::jthread> threads;
+    threads.reserve(kThreads);
     for (std::size_t first = 0; first < kThreads; ++first) {
       threads.emplace_back([&, first] {
         for (std::size_t i = first; i < kCount; i += kThreads) EXPECT_TRUE(action(leases[i]));

@@ -76,8 +76,9 @@ class ClientExample(unittest.TestCase):
                 return cache.stdout.readline().strip()
 
             kvctl("put", "app/a", "listed")
-            cache = self.enterContext(subprocess.Popen([self.work / "build" / "cache", cluster.endpoints, "app/"], text=True, stderr=notices,
-                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment(LD_LIBRARY_PATH=str(self.lib))))
+            cache = subprocess.Popen([self.work / "build" / "cache", cluster.endpoints, "app/"], text=True, stderr=notices,
+                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment(LD_LIBRARY_PATH=str(self.lib)))
+            self.enterContext(cache)
             self.addCleanup(cache.kill)
             self.assertEqual(look_up("app/a"), "listed")
             kvctl("put", "app/b", "watched")

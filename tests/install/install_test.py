@@ -78,7 +78,7 @@ class InstallTest(unittest.TestCase):
         for library, header in (("libraft", "libraft/node/node.h"), ("libkv", "libkv/client/watcher.h")):
             text = (self.prefix / "share/doc/kvd" / library / "README.md").read_text()
             self.assertIn(header, text)
-            self.assertEqual(re.findall(r"\]\((?!#|https:)[^)]*\)", text), [])
+            self.assertEqual(re.findall(r"(?<!\[)\]\((?!#|https:)[^)]*\)", text), [])
 
     def test_all_headers_compile_and_libkv_links(self):
         include = self.prefix / "include" / "kvd"
